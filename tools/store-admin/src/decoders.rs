@@ -1,9 +1,10 @@
 //! Entry points for the fuzzer: what this command reads from files.
 
 use tabularaft::NodeConfig;
-use tabularaft::schema::{FieldType, Layout, RecordShape};
+use tabularaft::schema::{FieldType, Layout, TableDef};
 
-use crate::files::records::{Batches, RecordReader};
+use crate::files::records::{CheckedFile, ReadOptions, RecordReader};
+use crate::files::text_file::TextInput;
 use crate::files::{node_file, text_dump};
 
 /// The settings file of `node run`.
@@ -24,19 +25,19 @@ pub fn ndjson(bytes: &[u8]) -> Result<usize, String> {
         ("size", FieldType::optional(FieldType::I64)),
         ("tags", FieldType::list(FieldType::Bytes)),
     ];
-    let reader = RecordReader::of(Layout::of_shape(&RecordShape::new(1, fields)).into(), 4_096);
-    let mut batches = Batches::open(bytes, None, reader).map_err(|error| error.to_string())?;
-    let mut records = 0;
-    while let Some(batch) = batches.next().map_err(|bad| bad.why)? {
-        records += batch.records.len();
-    }
-    Ok(records)
+    let builder = TableDef::builder("t").map_err(|error| error.to_string())?;
+    let builder = fields.into_iter().fold(builder, |builder, (name, of)| builder.field(name, of));
+    let def = builder.key("name").build().map_err(|error| error.to_string())?;
+    let reader = RecordReader::new(Layout::of_shape(&def.shape).into(), 4_096, ReadOptions::default())?;
+    let text = TextInput::of(std::io::Cursor::new(bytes.to_vec()), None).text;
+    let file = CheckedFile::read(text, reader, def).map_err(|refusals| refusals.messages().concat())?;
+    Ok(file.batches.records as usize)
 }
 
 /// The output of `dump --all`.
 ///
 /// # Errors
-/// The number of the first invalid line, and why it is invalid.
-pub fn dump_of_all(bytes: &[u8]) -> Result<(), (u64, String)> {
-    text_dump::make(bytes, std::io::sink()).map(drop)
+/// Why a line is invalid.
+pub fn dump_of_all(bytes: &[u8]) -> Result<(), String> {
+    text_dump::make(bytes, std::io::sink(), false).map(drop).map_err(|refusals| refusals.messages().concat())
 }

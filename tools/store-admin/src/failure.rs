@@ -1,4 +1,4 @@
-//! How a command reports a failure: one line on stderr and exit code 1, or 2 for wrong usage.
+//! How a command reports a failure: one message on stderr and exit code 1, or 2 for wrong usage.
 
 use std::error::Error;
 use std::fmt::Display;
@@ -29,6 +29,12 @@ impl Failure {
     /// A failure with this message; line breaks in it become spaces, and other control characters are escaped.
     pub fn new(message: impl Display) -> Self {
         Self::Said(one_line(&message.to_string()))
+    }
+
+    /// As [`Failure::new`], with an indented line for each item.
+    pub(crate) fn with_items(message: impl Display, items: &[String]) -> Self {
+        let items = items.iter().map(|item| format!("\n  {}", one_line(item)));
+        Self::Said(items.fold(one_line(&message.to_string()), |text, item| text + &item))
     }
 
     /// Wrong usage that only the whole command line reveals.

@@ -15,6 +15,7 @@ use tabularaft_shards::Parts;
 
 use crate::args::GlobalArgs;
 use crate::failure::{Context, Failure, Outcome};
+use crate::files::records::{ReadOptions, RecordReader};
 use crate::files::text_file;
 use crate::node_records::NodeRecords;
 use crate::sharded::{self, ShardedRecords};
@@ -46,7 +47,7 @@ pub(crate) fn is_url(node: &str) -> bool {
 
 /// The token of `--token-file`, or else of the environment.
 fn read_token(global: &GlobalArgs) -> Outcome<Option<String>> {
-    let text = global.token_file.as_deref().map(text_file::read).transpose()?;
+    let text = global.token_file.as_deref().map(|file| text_file::read(file, global.encoding)).transpose()?;
     let text = text.or_else(|| std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.is_empty()));
     let token = text.map(|text| text.trim().to_owned());
     // Another file, such as the secret, must not be sent by mistake.
@@ -138,6 +139,12 @@ impl OpenTable {
     /// Makes the writes, and returns how many records they inserted or deleted.
     pub(crate) async fn write(&self, writes: Writes) -> Result<u64, AdminError> {
         self.records(ReadMode::Local).write(writes).await
+    }
+
+    /// Encodes the records that a user gives.
+    pub(crate) fn reader(&self, options: ReadOptions) -> Outcome<RecordReader> {
+        RecordReader::new(Arc::clone(&self.layout), self.info.record_bytes_max, options)
+            .map_err(Failure::usage)
     }
 
     /// The records of a table that is not sharded.

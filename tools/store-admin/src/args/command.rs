@@ -164,11 +164,14 @@ pub(crate) enum Command {
     Scan(ScanArgs),
     /// Writes the records of a JSON or CSV file to a table.
     ///
-    /// The table must exist. The file has one JSON object per line, one JSON array, or CSV with the field
-    /// names in its first row. Each record replaces the record with the same key, as with `put`, and the
-    /// table's other records stay.
+    /// The table must exist. The file has JSON objects, one JSON array, or CSV with a header that names the
+    /// fields. Each record replaces the record with the same key, as with `put`, and the table's other records
+    /// stay.
     ///
-    /// The records are written in batches, not atomically. If a line is invalid or refused, the command
+    /// The command first checks the whole file. If anything is invalid or has two meanings, it writes nothing,
+    /// and names the line and the flag that answers. `TMPDIR` needs room for the records of a large file.
+    ///
+    /// The records are then written in batches, not atomically. If the table refuses a record, the command
     /// stops, and the error names that line and says what was written.
     ///
     /// With --all, the command instead loads a file from `dump --all`, and creates the tables of that file.

@@ -36,6 +36,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser};
+use tabularaft::internal::text_file::Encoding;
 
 pub(crate) use backup::{
     BackupArgs, BackupInfoArgs, BackupListArgs, ExtentFlag, ImportArgs, RestoreArgs, SourceArgs,
@@ -130,6 +131,12 @@ pub struct GlobalArgs {
     #[arg(long, value_name = "SECONDS", env = "STORE_TIMEOUT", default_value = "15", value_parser = values::seconds)]
     #[arg(global = true, help_heading = GLOBAL)]
     pub timeout: Duration,
+    /// The encoding of the files to read, such as `windows-1252`.
+    ///
+    /// UTF-8 needs no flag, and neither does UTF-16 with a byte-order mark. The labels are those of the web's
+    /// Encoding Standard.
+    #[arg(long, value_name = "LABEL", value_parser = values::encoding, global = true, help_heading = GLOBAL)]
+    pub encoding: Option<&'static Encoding>,
     /// Show progress on stderr even if stderr is not a terminal
     #[arg(long, global = true, help_heading = GLOBAL)]
     pub progress: bool,

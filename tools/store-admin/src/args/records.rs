@@ -153,9 +153,6 @@ pub(crate) struct LoadArgs {
     /// The file to read, or `-` for stdin
     #[arg(value_name = "FILE", required_unless_present = "all")]
     pub(crate) file: Option<PathBuf>,
-    /// The format of the file [default: detected from its first line]
-    #[arg(long, value_enum, conflicts_with = "all")]
-    pub(crate) format: Option<Format>,
     #[command(flatten)]
     pub(crate) reading: ReadOptions,
     /// Load all tables from this file of `dump --all`, or `-` for stdin.
@@ -217,7 +214,9 @@ pub(crate) struct DumpArgs {
     /// The file to write, or `-` for stdout
     #[arg(default_value = "-")]
     pub(crate) file: PathBuf,
-    /// The output format [default: csv for a file `*.csv`, otherwise ndjson]
+    /// The output format [default: by the name of the file].
+    ///
+    /// A file `*.csv` gets CSV, a file `*.json` gets one JSON array, and any other file gets JSON lines.
     #[arg(long, value_enum, conflicts_with = "all")]
     pub(crate) format: Option<Format>,
     #[command(flatten)]

@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use tabularaft::NodeName;
 use tabularaft::internal::split_address;
+use tabularaft::internal::text_file::Encoding;
 use tabularaft::schema::InvalidName;
 use tabularaft::transport::check_address;
 use tabularaft_http::toolkit::check_url;
@@ -112,4 +113,10 @@ pub(super) fn end(text: &str) -> Result<u64, String> {
 
 pub(super) fn seconds_or_zero(text: &str) -> Result<Duration, String> {
     if text.parse() == Ok(0.0) { Ok(Duration::ZERO) } else { seconds(text) }
+}
+
+/// A label of the Encoding Standard.
+pub(crate) fn encoding(label: &str) -> Result<&'static Encoding, &'static str> {
+    Encoding::for_label_no_replacement(label.as_bytes())
+        .ok_or("expected a label such as windows-1252, iso-8859-15, macintosh, shift_jis or utf-16le")
 }

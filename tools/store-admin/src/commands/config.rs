@@ -10,6 +10,7 @@ use tabularaft::BackupSchedule;
 use crate::args::{ConfigCommand, SettingsArgs};
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::node_file::NodeFile;
+use crate::files::text_file::Encoding;
 use crate::files::{node_file, text_file};
 use crate::output::{self, Columns};
 
@@ -21,8 +22,12 @@ struct Setting {
 }
 
 /// A flag overrides the file, and the file the default.
-pub(super) fn of(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<NodeFile> {
-    let settings = with_flags(read(file)?, flags)?;
+pub(super) fn of(
+    file: Option<&Path>,
+    encoding: Option<&'static Encoding>,
+    flags: &SettingsArgs,
+) -> Outcome<NodeFile> {
+    let settings = with_flags(read(file, encoding)?, flags)?;
     match &settings.backup {
         Some(backup) => backup.validate().map_err(Failure::new)?,
         None if flags.needs_backup_location() => {
@@ -35,8 +40,8 @@ pub(super) fn of(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<NodeFile>
     Ok(settings)
 }
 
-fn read(file: Option<&Path>) -> Outcome<NodeFile> {
-    file.map_or_else(|| Ok(NodeFile::default()), node_file::read)
+fn read(file: Option<&Path>, encoding: Option<&'static Encoding>) -> Outcome<NodeFile> {
+    file.map_or_else(|| Ok(NodeFile::default()), |file| node_file::read(file, encoding))
 }
 
 fn with_flags(file: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
@@ -63,30 +68,34 @@ fn with_flags(file: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
     Ok(NodeFile { config, backup })
 }
 
-pub(super) fn run(command: &ConfigCommand) -> Outcome {
+pub(super) fn run(command: &ConfigCommand, encoding: Option<&'static Encoding>) -> Outcome {
     match command {
         ConfigCommand::Check { file, settings } => {
-            of(Some(file), settings)?
+            of(Some(file), encoding, settings)?
                 .config
                 .validate()
                 .context(format_args!("{} is not valid", file.display()))?;
             output::print(&format!("{} is valid\n", file.display()))
         }
         ConfigCommand::Show { file, settings, output } => {
-            output::show(output.json, &sources(file.as_deref(), settings)?, text)
+            output::show(output.json, &sources(file.as_deref(), encoding, settings)?, text)
         }
     }
 }
 
-fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String, Setting>> {
-    let NodeFile { config, backup } = of(file, flags)?;
+fn sources(
+    file: Option<&Path>,
+    encoding: Option<&'static Encoding>,
+    flags: &SettingsArgs,
+) -> Outcome<BTreeMap<String, Setting>> {
+    let NodeFile { config, backup } = of(file, encoding, flags)?;
     config.validate().map_err(|error| Failure::of(&error))?;
-    let text = file.map(text_file::read).transpose()?.unwrap_or_default();
+    let text = file.map(|file| text_file::read(file, encoding)).transpose()?.unwrap_or_default();
     let written = flattened(toml::from_str(&text).map_err(Failure::new)?);
     // A flag may repeat the default, or the value of the file.
     let mut flagged = BTreeMap::new();
     let unset = NodeFile { backup: Some(BackupSchedule::new("")), ..NodeFile::default() };
-    let from_file = read(file)?;
+    let from_file = read(file, encoding)?;
     for base in [NodeFile { backup: from_file.backup.or_else(|| unset.backup.clone()), ..from_file }, unset] {
         let (before, after) = (flattened(json!(base)), flattened(json!(with_flags(base, flags)?)));
         flagged.extend(after.into_iter().filter(|(key, value)| before.get(key) != Some(value)));

@@ -30,7 +30,8 @@ pub(super) async fn run(global: &GlobalArgs, args: &DumpArgs) -> Outcome {
 
 /// Takes a backup, which is consistent, and writes it as text.
 async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
-    if is_csv(file) {
+    let format = Format::of_name(file)?;
+    if format == Format::Csv {
         return Err(Failure::usage(
             "a CSV file holds one table; give --all a file such as all.ndjson, or dump each table",
         ));
@@ -51,9 +52,15 @@ async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
             Err(TryRecvError::Closed) => Err(Failure::new("the dump was aborted")),
             _ => target.write_line(line),
         };
-        text_dump::write(&backup, write_line).map(|()| target)
+        text_dump::write(&backup, format == Format::Json, write_line).map(|()| target)
     });
     writing.await.map_err(Failure::new)??.finish()?;
+    for table in report.tables.iter().filter(|table| table.records.is_none()) {
+        let name = &table.table;
+        output::note(&format!(
+            "the records of {name} are each node's own, and are not in this dump; `dump {name}` exports them"
+        ));
+    }
     if file == Path::new("-") {
         return Ok(());
     }
@@ -68,9 +75,9 @@ async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
 
 /// Writes all records in key order, so that dumps of equal copies are equal byte by byte.
 async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome {
+    let format = args.writing.format(args.format, || Format::of_name(&args.file))?;
     let file = OutputFile::open(&args.file, args.overwrite)?;
     let table = Arc::new(OpenTable::open(global, name).await?);
-    let format = args.format.unwrap_or(if is_csv(&args.file) { Format::Csv } else { Format::Ndjson });
     let mut target = RecordWriter::new(file, format, Arc::clone(&table.layout), &[], args.writing)
         .map_err(Failure::new)?;
     let mut bar = Bar::new(&format!("dump {name}"), global.progress);
@@ -102,8 +109,4 @@ async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome 
 
 fn known_records(table: &OpenTable) -> Option<u64> {
     table.info.copies.iter().filter_map(|copy| copy.records).max()
-}
-
-fn is_csv(file: &Path) -> bool {
-    file.extension().is_some_and(|end| end.eq_ignore_ascii_case("csv"))
 }

@@ -3,14 +3,13 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
-use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use tabularaft::admin::{AdminError, AdminErrorKind};
 use tabularaft::internal::Counters;
 use tabularaft::internal::raw::{BulkWindow, Classified as _, Writes};
-use tabularaft::schema::{TableDef, TableKind};
+use tabularaft::schema::TableDef;
 
 use crate::failure::Failure;
 use crate::files::records::Batch;
@@ -23,19 +22,18 @@ pub(super) struct KeyedBatch {
     pub(super) batch: Batch,
 }
 
-/// The hashes of the records' keys. A bag keeps all records of a key, so there their order does not matter.
-pub(super) fn keys(def: &TableDef, records: &[Bytes]) -> HashSet<u64> {
+/// The hashes of the records' keys, as far as the order of their writes matters.
+pub(super) fn keys(def: &TableDef, batch: &Batch, has_repeated_keys: bool) -> HashSet<u64> {
     static HASHES: LazyLock<RandomState> = LazyLock::new(RandomState::new);
     // Here the order decides which line is refused, so all batches share a hash and go one at a time.
     let is_limited = def.options.records_max.or(def.options.bytes_max).is_some();
     if is_limited || def.indexes.iter().any(|index| index.unique) {
         return HashSet::from([0]);
     }
-    if def.kind == TableKind::Bag {
+    if !has_repeated_keys {
         return HashSet::new();
     }
-    // A record without a key is refused by the node.
-    let keys = records.iter().filter_map(|record| def.key_of_record(record).ok());
+    let keys = batch.records.iter().filter_map(|record| def.key_of_record(record).ok());
     keys.map(|key| HASHES.hash_one(key.as_bytes())).collect()
 }
 
@@ -44,11 +42,9 @@ pub(super) fn keys(def: &TableDef, records: &[Bytes]) -> HashSet<u64> {
 pub(super) struct Sent {
     /// How many records were written.
     pub(super) written: u64,
-    /// The end of the last written batch in the input.
-    pub(super) input_bytes: u64,
-    /// The first and the last line of each written batch.
-    lines: BTreeMap<u64, u64>,
-    /// The batches that the node has not confirmed, by their first lines.
+    /// Of the written batches.
+    spans: Vec<Span>,
+    /// The batches that the node has not confirmed, by their starts.
     failed: BTreeMap<u64, (Batch, AdminError)>,
 }
 
@@ -58,19 +54,19 @@ impl Sent {
     }
 
     /// Why the load has ended early, and which lines are in the table.
-    pub(super) fn failure(&self, file: &Path, unit: &str) -> Option<Failure> {
+    pub(super) fn failure(&self, file: &str, unit: &str) -> Option<Failure> {
         let (first, error) = self.failed.values().next()?;
         let at = match first.lines.as_slice() {
             [line] => format!("{unit} {line}"),
-            _ => lines(unit, [(first.first_line, first.last_line)]),
+            _ => lines(unit, vec![Span::of(first)]),
         };
         let unknown = self.failed.values().filter(|(_, error)| error.fate().may_have_happened());
-        let unknown: Vec<_> = unknown.map(|(batch, _)| (batch.first_line, batch.last_line)).collect();
+        let unknown: Vec<_> = unknown.map(|(batch, _)| Span::of(batch)).collect();
         let written = match self.written {
             0 if unknown.is_empty() => format!("no {unit} was written"),
             0 => format!("no {unit} is confirmed"),
             records => {
-                let ranges = lines(unit, self.lines.iter().map(|(first, last)| (*first, *last)));
+                let ranges = lines(unit, self.spans.clone());
                 format!("written: {} of {ranges}", output::records(records))
             }
         };
@@ -79,31 +75,44 @@ impl Sent {
         } else {
             format!("; perhaps written: {}", lines(unit, unknown))
         };
-        Some(Failure::new(format_args!("{} {at}: {error}; {written}{perhaps}", file.display())))
+        Some(Failure::new(format_args!("{file} {at}: {error}; {written}{perhaps}")))
     }
 
     fn note(&mut self, (batch, written): Arrived) {
         match written {
             Ok(()) => {
                 self.written += batch.records.len() as u64;
-                self.input_bytes = self.input_bytes.max(batch.input_bytes);
-                self.lines.insert(batch.first_line, batch.last_line);
+                self.spans.push(Span::of(&batch));
             }
-            Err(error) => drop(self.failed.insert(batch.first_line, (batch, error))),
+            Err(error) => drop(self.failed.insert(batch.start, (batch, error))),
         }
     }
 }
 
-/// Ascending ranges of lines as text, with neighbours joined.
-fn lines(unit: &str, ranges: impl IntoIterator<Item = (u64, u64)>) -> String {
-    let mut joined: Vec<(u64, u64)> = Vec::new();
-    for (first, last) in ranges {
-        match joined.last_mut() {
-            Some((_, end)) if *end + 1 == first => *end = last,
-            _ => joined.push((first, last)),
-        }
+/// Records that follow each other in the file.
+#[derive(Clone, Copy)]
+struct Span {
+    /// The places of the first record and of the one after the last.
+    records: (u64, u64),
+    /// The first and the last line.
+    lines: (u64, u64),
+}
+
+impl Span {
+    fn of(batch: &Batch) -> Self {
+        let line = |line: Option<&u64>| line.copied().unwrap_or_default();
+        let records = (batch.start, batch.start + batch.lines.len() as u64);
+        Self { records, lines: (line(batch.lines.first()), line(batch.lines.last())) }
     }
-    let ranges: Vec<String> = joined.iter().map(|(first, last)| format!("{first} to {last}")).collect();
+}
+
+/// The lines as text, with neighbours joined.
+fn lines(unit: &str, mut spans: Vec<Span>) -> String {
+    spans.sort_by_key(|span| span.records);
+    let joined = spans.chunk_by(|one, next| one.records.1 == next.records.0);
+    let ranges: Vec<String> = joined
+        .filter_map(|run| Some(format!("{} to {}", run.first()?.lines.0, run.last()?.lines.1)))
+        .collect();
     format!("{unit}s {}", ranges.join(", "))
 }
 
@@ -123,7 +132,7 @@ async fn write(table: Arc<OpenTable>, batch: Batch) -> Arrived {
 pub(super) struct InFlight {
     table: Arc<OpenTable>,
     batches: BulkWindow<'static, Arrived>,
-    /// The keys of each batch in flight, by its first line.
+    /// The keys of each batch in flight, by its start.
     keys: BTreeMap<u64, HashSet<u64>>,
     pub(super) sent: Sent,
 }
@@ -145,7 +154,7 @@ impl InFlight {
             self.arrive().await;
         }
         if !self.sent.has_failed() {
-            self.keys.insert(batch.first_line, keys);
+            self.keys.insert(batch.start, keys);
             let bytes = batch.records.iter().map(Bytes::len).sum();
             // In a task, so that the batch advances while the command waits for its input.
             let writing = tokio::spawn(write(Arc::clone(&self.table), batch));
@@ -166,7 +175,7 @@ impl InFlight {
 
     async fn arrive(&mut self) {
         let Some(arrived) = self.batches.next_outcome().await else { return };
-        self.keys.remove(&arrived.0.first_line);
+        self.keys.remove(&arrived.0.start);
         self.sent.note(arrived);
     }
 
@@ -199,10 +208,10 @@ mod tests {
             (AdminErrorKind::Unknown, "no line is confirmed; perhaps written: lines 1 to 9"),
         ] {
             let mut sent = Sent::default();
-            let batch = Batch { first_line: 1, last_line: 9, ..Batch::default() };
+            let batch = Batch { lines: vec![1, 9], ..Batch::default() };
             sent.note((batch, Err(AdminError::new(kind, "failed"))));
 
-            let failure = sent.failure(Path::new("t.csv"), "line").unwrap();
+            let failure = sent.failure("t.csv", "line").unwrap();
             assert_eq!(failure.message(), format!("t.csv lines 1 to 9: failed; {expected}"));
         }
     }

@@ -24,7 +24,6 @@ mod pages;
 mod reads;
 mod records;
 mod recover;
-mod repeated_keys;
 mod reshape;
 mod restore;
 mod scan;
@@ -62,7 +61,7 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
         Command::Demo(args) => demo::run(&args).await,
         Command::Node(command) => node::run(&global, command).await,
         Command::Discovery(command) => node::discovery(&global, command).await,
-        Command::Config(command) => config::run(&command),
+        Command::Config(command) => config::run(&command, global.encoding),
         Command::Secret(command) => secret::run(&command),
         Command::Token(command) => token::run(&global, command).await,
         Command::Support(SupportCommand::Gather { file, overwrite }) => {

@@ -16,7 +16,7 @@ use crate::files::node_file::NodeFile;
 use crate::log_output::{log_as, say};
 use crate::output::escaped;
 use crate::session::read_secret;
-use crate::system::{self, NotifyState, Signals, tell_systemd};
+use crate::system::{self, Signals, tell_systemd};
 
 /// How often a node that is not ready checks what it waits for.
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
@@ -35,7 +35,7 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
     {
         return Err(Failure::usage("--join names this node itself: leave it out where a cluster begins"));
     }
-    let settings = config::of(args.config.as_deref(), &args.settings)?;
+    let settings = config::of(args.config.as_deref(), global.encoding, &args.settings)?;
     check_storage(&args, settings.config.disposable)?;
     check_backups(settings.backup.as_ref())?;
     system::raise_open_files_limit();
@@ -49,7 +49,7 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
     };
     tokio::spawn(tabularaft_shards::run_mover(node.clone()));
     // systemd does not wait for a quorum: the other machines may boot later.
-    tell_systemd(NotifyState::Ready);
+    tell_systemd("READY=1");
     // Both arms may be dropped at any point. Probes are answered until the node has stopped.
     tokio::select! {
         stopped = run_until_signal(&node, http.as_ref(), signals) => stopped,
@@ -87,7 +87,7 @@ async fn bind_http(args: &HttpArgs) -> Outcome<Option<Server>> {
 /// Loading large tables, and waiting for the peer of `--join`, may take any time.
 async fn extend_start_timeout() -> Infallible {
     loop {
-        tell_systemd(NotifyState::ExtendTimeoutUsec(3 * SAY_EVERY.as_micros() as u32));
+        tell_systemd(&format!("EXTEND_TIMEOUT_USEC={}", 3 * SAY_EVERY.as_micros()));
         tokio::time::sleep(SAY_EVERY).await;
     }
 }
@@ -99,7 +99,7 @@ async fn run_until_signal(node: &Node, http: Option<&Server>, mut signals: Signa
         cause = node.when_stopped() => return Err(Failure::new(cause)),
         never = tell_readiness(node, http.map(Server::url)) => match never {},
     };
-    tell_systemd(NotifyState::Stopping);
+    tell_systemd("STOPPING=1");
     tracing::info!(signal, "stopping");
     tokio::select! {
         () = stop(node, http) => Ok(()),
@@ -180,7 +180,7 @@ async fn tell_readiness(node: &Node, url: Option<String>) -> Infallible {
     let (mut logged, http) = (String::new(), url.map(|url| format!(" http={url}")).unwrap_or_default());
     let report = |line: &str| {
         say(&format!("{line}{http}"));
-        tell_systemd(NotifyState::Status(line));
+        tell_systemd(&format!("STATUS={line}"));
     };
     loop {
         let readiness = node.wait_for_tables(&[], LOOK_AGAIN).await;
@@ -211,7 +211,7 @@ async fn tell_health(node: &Node, ready: String) -> Infallible {
         let problem = node.health().checks.into_iter().find_map(|check| check.problem);
         let line = problem.map_or_else(|| ready.clone(), |why| format!("not ready: {}", escaped(&why)));
         if line != reported {
-            tell_systemd(NotifyState::Status(&line));
+            tell_systemd(&format!("STATUS={line}"));
             reported = line;
         }
         tokio::time::sleep(LOOK_AGAIN).await;

@@ -1,13 +1,15 @@
 //! `put`, `get`
 
+use std::path::Path;
+
 use bytes::Bytes;
 use serde_json::Value;
 use tabularaft::internal::raw::Writes;
-use tabularaft::internal::text_file;
 
 use crate::args::{GetArgs, GlobalArgs, PutArgs};
-use crate::failure::{Context, Failure, Outcome};
-use crate::files::records::RecordReader;
+use crate::failure::{Failure, Outcome};
+use crate::files::records::ReadOptions;
+use crate::files::text_file;
 use crate::node_records::with_way_to_read;
 use crate::output;
 use crate::session::OpenTable;
@@ -15,8 +17,12 @@ use crate::session::OpenTable;
 /// Writes one record.
 pub(super) async fn put(global: &GlobalArgs, args: &PutArgs) -> Outcome {
     let table = OpenTable::open_to_write(global, &args.table).await?;
-    let text = if args.record == "-" { read_stdin(&table)? } else { args.record.clone() };
-    let record = RecordReader::new(&table).record(text.as_bytes()).map_err(|why| not_written(args, &why))?;
+    let reader = table.reader(ReadOptions::default())?;
+    let text = match args.record.as_str() {
+        "-" => text_file::read_up_to(Path::new("-"), global.encoding, reader.text_bytes_max())?,
+        record => record.to_owned(),
+    };
+    let record = reader.record(text.as_bytes()).map_err(|why| not_written(args, &why))?;
     table.write(Writes::Put(table.shape(), vec![Bytes::from(record)])).await?;
     output::print("written\n")
 }
@@ -28,11 +34,6 @@ fn not_written(args: &PutArgs, why: &str) -> Failure {
         && serde_json::from_str::<Value>(&args.record).is_err();
     let hint = if lost_quotes { "; in a shell, put the record in single quotes" } else { "" };
     Failure::new(format_args!("table {}: {why}{hint}; nothing was written", args.table))
-}
-
-fn read_stdin(table: &OpenTable) -> Outcome<String> {
-    let bytes_max = RecordReader::new(table).text_bytes_max();
-    text_file::read(std::io::stdin(), bytes_max).context("cannot read the record from stdin")
 }
 
 /// Prints the record under a key, or in a bag all records under it.

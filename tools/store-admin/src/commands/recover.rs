@@ -176,7 +176,7 @@ fn builder(
         Failure::new("the listen address of this node is unknown: give --listen, and --advertise if needed")
     })?;
     let mut config = match &args.config {
-        Some(path) => node_file::read(path)?.config,
+        Some(path) => node_file::read(path, global.encoding)?.config,
         None => NodeConfig::default(),
     };
     if let (None, Some(cluster)) = (&args.config, damaged.cluster()) {

@@ -51,7 +51,9 @@ pub(super) async fn run(global: &GlobalArgs, args: &ScanArgs) -> Outcome {
 
 /// Returns how many records the pages had.
 async fn print(table: &OpenTable, pages: Pages, mut sorted: SortedRecords, args: &ScanArgs) -> Outcome<u64> {
-    let format = args.format.unwrap_or(if args.output.json { Format::Json } else { Format::Ndjson });
+    let format = args
+        .writing
+        .format(args.format, || Ok(if args.output.json { Format::Json } else { Format::Ndjson }))?;
     let stdout = OutputFile::open(Path::new("-"), false)?;
     let mut writer = RecordWriter::new(stdout, format, Arc::clone(&table.layout), &args.fields, args.writing)
         .context(format_args!("table {}", args.table))?;

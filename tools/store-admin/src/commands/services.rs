@@ -8,6 +8,7 @@ use tabularaft::internal::system_tables::ServiceRecord;
 
 use crate::args::{CallArgs, GlobalArgs, ListingArgs, ServicesCommand, WatchArgs};
 use crate::failure::{Failure, Outcome};
+use crate::files::text_file;
 use crate::output;
 use crate::session::connect;
 
@@ -42,14 +43,14 @@ pub(super) async fn needs(global: &GlobalArgs, args: &ListingArgs) -> Outcome {
 
 async fn call(global: &GlobalArgs, args: CallArgs) -> Result<Result<Value, Value>, AdminError> {
     let CallArgs { name: service, method, request, on, method_version: version, wait: waits, .. } = args;
-    let request = if request == "-" { read_stdin()? } else { request };
+    let request = if request == "-" { read_stdin(global)? } else { request };
     let client = connect(global).await.map_err(|failure| AdminError::unreachable(failure.message()))?;
     client.call(JsonCall { service, on, method, version, request, waits }).await
 }
 
-fn read_stdin() -> Result<String, AdminError> {
-    let read = tabularaft::internal::text_file::read(std::io::stdin(), REQUEST_BYTES_MAX as u64);
-    read.map_err(|error| AdminError::invalid(format!("cannot read the request from stdin: {error}")))
+fn read_stdin(global: &GlobalArgs) -> Result<String, AdminError> {
+    let read = text_file::read_up_to("-".as_ref(), global.encoding, REQUEST_BYTES_MAX as u64);
+    read.map_err(|failure| AdminError::invalid(failure.message()))
 }
 
 fn report(json: bool, result: Result<Result<Value, Value>, AdminError>) -> Outcome {

@@ -110,7 +110,7 @@ async fn rename(global: &GlobalArgs, table: &TableName, to: &TableName) -> Outco
 
 async fn create(global: &GlobalArgs, args: CreateArgs) -> Outcome {
     let (def, layout) = match (args.from_json, args.definition) {
-        (Some(file), _) => definition_in(&file)?,
+        (Some(file), _) => definition_in(&file, global)?,
         (None, Some(args)) => definition(args)?,
         (None, None) => return Err(Failure::usage("neither a table nor --from-json is named")),
     };
@@ -139,8 +139,8 @@ async fn create(global: &GlobalArgs, args: CreateArgs) -> Outcome {
     }
 }
 
-fn definition_in(file: &Path) -> Outcome<(TableDef, Layout)> {
-    let json = read_json(text_file::read(file)?.as_bytes());
+fn definition_in(file: &Path, global: &GlobalArgs) -> Outcome<(TableDef, Layout)> {
+    let json = read_json(text_file::read(file, global.encoding)?.as_bytes());
     json.and_then(Layout::read_definition).context(format_args!(
         "{} is not a table definition as `table info --definition` prints it",
         file.display()

@@ -13,7 +13,7 @@ use tabularaft::{BackupSchedule, NodeConfig};
 use toml::de::DeTable;
 
 use crate::failure::{Failure, Outcome};
-use crate::files::text_file;
+use crate::files::text_file::{self, Encoding};
 
 #[derive(Debug, Default, PartialEq, Serialize)]
 pub(crate) struct NodeFile {
@@ -24,8 +24,9 @@ pub(crate) struct NodeFile {
 }
 
 /// Reads the settings; absent keys have their defaults.
-pub(crate) fn read(path: &Path) -> Outcome<NodeFile> {
-    parse(&text_file::read(path)?).map_err(|why| Failure::new(format_args!("{} {why}", path.display())))
+pub(crate) fn read(path: &Path, encoding: Option<&'static Encoding>) -> Outcome<NodeFile> {
+    parse(&text_file::read(path, encoding)?)
+        .map_err(|why| Failure::new(format_args!("{} {why}", path.display())))
 }
 
 pub(crate) fn parse(text: &str) -> Result<NodeFile, String> {
@@ -91,7 +92,7 @@ mod tests {
 
     #[test]
     fn a_file_that_is_not_there_is_named() {
-        let Err(Failure::Said(message)) = read(Path::new("/nonexistent/node.toml")) else {
+        let Err(Failure::Said(message)) = read(Path::new("/nonexistent/node.toml"), None) else {
             panic!("refused")
         };
         assert!(message.contains("/nonexistent/node.toml"), "{message}");

@@ -9,6 +9,8 @@
 //! {"end":{"records":…}}          last, so that a file that was cut short is seen; the number is for people
 //! ```
 //!
+//! In a file named `*.json`, the same lines are the items of one array.
+//!
 //! Format 2 differs in the property `layout` of a definition. Format 3 adds `details` and `history` to it.
 //! Format 4 adds the property `stored_indexes` to a definition.
 //! Dumps are written in the newest format. In any format, the first line has `epoch` if the cluster's epoch is above 0.
@@ -17,7 +19,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::io::{BufRead, Write};
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -25,15 +27,18 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tabularaft::backup::{BackupHeader, BackupTable};
 use tabularaft::internal::store::os::system::private_file;
-use tabularaft::schema::{Layout, TableId, TableName, read_json};
+use tabularaft::schema::{Layout, TableId, TableKind, TableName, read_json};
 use tabularaft::{BackupReader, BackupRecord, BackupWriter, LogIndex};
 use tempfile::TempDir;
 
 use crate::failure::{Context, Failure, Outcome};
-use crate::files::lines::{Lines, RECORD_BYTES_MAX, line_bytes_max, without_line};
+use crate::files::json_values::{JsonValues, NoValue, RECORD_BYTES_MAX, text_bytes_max, without_line};
+use crate::files::refusals::{Refusals, Stop};
+use crate::files::repeated_keys::RepeatedKeys;
 use crate::output;
 
 const FORMAT: u32 = 4;
+const NO_DUMP: &str = "not a line that `dump --all` writes";
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -69,8 +74,16 @@ pub(crate) fn place_for_backup() -> Outcome<(TempDir, PathBuf)> {
 }
 
 /// Writes a backup as lines of text.
-pub(crate) fn write(backup: &Path, mut line: impl FnMut(&str) -> Outcome) -> Outcome {
-    let mut emit = |next: &Line| line(&serde_json::to_string(next).map_err(Failure::new)?);
+pub(crate) fn write(backup: &Path, as_array: bool, mut line: impl FnMut(&str) -> Outcome) -> Outcome {
+    let mut emit = |next: &Line| {
+        let text = serde_json::to_string(next).map_err(Failure::new)?;
+        line(&match next {
+            _ if !as_array => text,
+            Line::Dump(_) => format!("[{text},"),
+            Line::End(_) => text + "]",
+            _ => text + ",",
+        })
+    };
     let mut reader = BackupReader::open(backup).map_err(|error| Failure::of(&error))?;
     emit(&Line::Dump(Head::of(reader.header())))?;
     for (table, layout) in reader.tables().iter().zip(reader.layouts()) {
@@ -88,20 +101,35 @@ pub(crate) fn write(backup: &Path, mut line: impl FnMut(&str) -> Outcome) -> Out
 }
 
 /// Converts lines to a backup. An error names the invalid line; no node is contacted yet.
-pub(crate) fn read(name: &str, input: impl BufRead, backup: &Path) -> Outcome {
+pub(crate) fn read(name: &str, input: impl Read, backup: &Path, keeps_last: bool) -> Outcome {
     let out = private_file().create(true).truncate(true).open(backup);
     let out = out.context(format_args!("cannot write {}", backup.display()))?;
-    let warnings = make(input, std::io::BufWriter::new(out))
-        .map_err(|(line, why)| Failure::new(format_args!("{name} line {line}: {why}; nothing was loaded")))?;
+    let warnings =
+        make(input, std::io::BufWriter::new(out), keeps_last).map_err(|refusals| refusals.failure(name))?;
 
     warnings.iter().for_each(|warning| output::warn(&format!("{name} {warning}")));
     Ok(())
 }
 
-/// As [`read`]; returns the warnings, or fails with the number of the line.
-pub(crate) fn make(input: impl BufRead, out: impl Write) -> Result<Vec<String>, (u64, String)> {
-    let mut lines = Lines::new(input, line_bytes_max(RECORD_BYTES_MAX));
-    Making::new(out).all(&mut lines).map_err(|why| (lines.line, why))
+/// As [`read`]; returns the warnings.
+pub(crate) fn make(input: impl Read, out: impl Write, keeps_last: bool) -> Result<Vec<String>, Refusals> {
+    let (mut making, mut refusals) = (Making::new(out), Refusals::new());
+    let values = JsonValues::new(input, text_bytes_max(RECORD_BYTES_MAX), false);
+    refusals.stop = match values.each(|line, text| making.line(line, text)) {
+        Ok(_) if making.has_ended => None,
+        Ok(last) => {
+            Some(Stop::At(last, "the file ends here, without its last line: it was cut short".into()))
+        }
+        Err(NoValue::Stop(stop)) => Some(stop),
+        Err(NoValue::Malformed(line, why, _)) => Some(Stop::At(line, format!("{NO_DUMP}: {why}"))),
+    };
+
+    match making.keys.find() {
+        Ok(Some(repeats)) if !keeps_last => repeats.refuse(&mut refusals),
+        Ok(_) => {}
+        Err(error) => refusals.stop = Some(Stop::Spool(error)),
+    }
+    if refusals.is_empty() { Ok(making.warnings.into_values().collect()) } else { Err(refusals) }
 }
 
 /// A backup that is being built from lines.
@@ -118,6 +146,8 @@ struct Making<W> {
     at: usize,
     /// At most one for each table, by its position.
     warnings: BTreeMap<usize, String>,
+    keys: RepeatedKeys,
+    has_ended: bool,
 }
 
 impl<W: Write> Making<W> {
@@ -132,39 +162,47 @@ impl<W: Write> Making<W> {
             writer: None,
             at: 0,
             warnings: BTreeMap::new(),
+            keys: RepeatedKeys::new(),
+            has_ended: false,
         }
     }
 
-    fn all(mut self, lines: &mut Lines<impl BufRead>) -> Result<Vec<String>, String> {
-        while let Some(text) = lines.next()? {
-            let line = read_json(text)
-                .and_then(serde_json::from_value)
-                .map_err(|error| format!("not a line that `dump --all` writes: {}", without_line(&error)))?;
-            match (line, &self.head) {
-                (Line::Dump(head), None) if head.format <= FORMAT => self.head = Some(head),
-                (Line::Dump(Head { format, .. }), None) => {
-                    return Err(format!(
-                        "it is of format {format}, this build reads up to {FORMAT}: use a newer one"
-                    ));
-                }
-                (Line::Dump(_), Some(_)) => {
-                    return Err("a second dump begins here: load each dump separately".into());
-                }
-                (_, None) => return Err("the first line is not the header that `dump --all` writes".into()),
-                (Line::Table(def), Some(_)) => self.table(def)?,
-                (Line::Record(table, record), Some(_)) => {
-                    self.record(&table, &record)?;
-                    self.check_dates(&table, &record, lines.line);
-                }
-                (Line::End(_), Some(_)) => return self.end(lines),
+    fn line(&mut self, number: u64, text: &str) -> Result<(), Stop> {
+        let refuse = |why: String| Stop::At(number, why);
+        let line = read_json(text.as_bytes()).and_then(serde_json::from_value);
+        let line = line.map_err(|error| refuse(format!("{NO_DUMP}: {}", without_line(&error))))?;
+
+        let taken = match (line, &self.head) {
+            _ if self.has_ended => Err("the dump ended in the lines before".into()),
+            (Line::Dump(head), None) if head.format <= FORMAT => {
+                self.head = Some(head);
+                Ok(())
             }
-        }
-        Err("the file ends here, without its last line: it was cut short".into())
+            (Line::Dump(Head { format, .. }), None) => {
+                Err(format!("it is of format {format}, this build reads up to {FORMAT}: use a newer one"))
+            }
+            (Line::Dump(_), Some(_)) => Err("a second dump begins here: load each dump separately".into()),
+            (_, None) => Err("the first line is not the header that `dump --all` writes".into()),
+            (Line::Table(def), Some(_)) => self.table(def),
+            (Line::Record(table, json), Some(_)) => {
+                let record = self.record(&table, &json).map_err(refuse)?;
+                self.check_dates(&table, &json, number);
+                return self.note_key(&record, number).map_err(Stop::Spool);
+            }
+            (Line::End(_), Some(_)) => self.end(),
+        };
+        taken.map_err(refuse)
+    }
+
+    fn note_key(&mut self, record: &[u8], line: u64) -> std::io::Result<()> {
+        let def = self.tables.get(self.at).map(|table| &table.def).filter(|def| def.kind != TableKind::Bag);
+        let Some(key) = def.and_then(|def| def.key_of_record(record).ok()) else { return Ok(()) };
+        self.keys.note(self.at as u64, key.as_bytes(), record, line)
     }
 
     fn table(&mut self, definition: Value) -> Result<(), String> {
-        let (def, layout) = Layout::read_definition(definition)
-            .map_err(|error| format!("not a line that `dump --all` writes: {error}"))?;
+        let (def, layout) =
+            Layout::read_definition(definition).map_err(|error| format!("{NO_DUMP}: {error}"))?;
         self.readers.push(layout.without_details().for_json(&def));
         if self.writer.is_some() {
             return Err(format!("the definition of {} comes after the first record", def.name));
@@ -178,7 +216,7 @@ impl<W: Write> Making<W> {
         Ok(())
     }
 
-    fn record(&mut self, name: &TableName, record: &Value) -> Result<(), String> {
+    fn record(&mut self, name: &TableName, record: &Value) -> Result<Vec<u8>, String> {
         let place = self.positions.get(name).copied();
         let place = place.ok_or_else(|| format!("table {name} is not defined in the lines before"))?;
         if place < self.at {
@@ -196,7 +234,8 @@ impl<W: Write> Making<W> {
             .ok_or_else(|| format!("table {name} has local content: its records are each node's own"))?;
         let record = layout.from_json(record).map_err(|error| format!("table {name}: {error}"))?;
         let record = BackupRecord { version: 0, owner: None, record };
-        self.writer()?.push(place, &record).map_err(said)
+        self.writer()?.push(place, &record).map_err(said)?;
+        Ok(record.record)
     }
 
     /// A table may have got such text from an earlier dump. Its own dump must stay loadable, so nothing is refused.
@@ -233,15 +272,10 @@ impl<W: Write> Making<W> {
         self.writer.as_mut().ok_or_else(|| "the backup was not begun".into())
     }
 
-    fn end(mut self, lines: &mut Lines<impl BufRead>) -> Result<Vec<String>, String> {
-        if lines.next()?.is_some() {
-            return Err("the dump ended in the lines before".into());
-        }
+    fn end(&mut self) -> Result<(), String> {
         self.writer()?;
-        match self.writer {
-            Some(writer) => writer.finish().map(|_| self.warnings.into_values().collect()).map_err(said),
-            None => Err("the backup was not begun".into()),
-        }
+        self.has_ended = true;
+        self.writer.take().map_or(Ok(()), |writer| writer.finish().map(drop).map_err(said))
     }
 }
 
@@ -297,15 +331,16 @@ mod tests {
     );
 
     fn refused(text: &str) -> (u64, String) {
-        make(text.as_bytes(), sink()).unwrap_err()
+        let message = make(text.as_bytes(), sink(), false).unwrap_err().messages().remove(0);
+        (message.split([' ', ':']).nth(1).unwrap().parse().unwrap(), message)
     }
 
     #[test]
     fn a_dump_that_is_loaded_and_dumped_again_is_the_same_in_the_newest_format() {
         let (_dir, backup) = place_for_backup().unwrap();
-        read("t", TEXT.as_bytes(), &backup).unwrap();
+        read("t", TEXT.as_bytes(), &backup, false).unwrap();
         let mut again = String::new();
-        write(&backup, |line| {
+        write(&backup, false, |line| {
             again.extend([line, "\n"]);
             Ok(())
         })
@@ -318,11 +353,11 @@ mod tests {
         let layout = r#""layout":{"version":3,"oldest":3,"fields":[{"name":"text","type":"string"}],"details":[{"name":"text","type":"date"}]}"#;
         let dated = TEXT.replacen(r#""key":["text"]"#, &format!(r#"{layout},"key":["text"]"#), 1);
 
-        let warnings = make(dated.as_bytes(), sink()).unwrap();
+        let warnings = make(dated.as_bytes(), sink(), false).ok().unwrap();
         assert!(warnings.len() == 1 && warnings[0].starts_with("line 4: table word"), "{warnings:?}");
 
         let valid = dated.replace(r#""b"}"#, r#""2026-03-01"}"#).replace(r#""a"}"#, r#""2026-03-02"}"#);
-        assert_eq!(make(valid.as_bytes(), sink()), Ok(Vec::new()));
+        assert_eq!(make(valid.as_bytes(), sink(), false).ok(), Some(Vec::new()));
     }
 
     #[test]
@@ -355,6 +390,38 @@ mod tests {
         let mut lines: Vec<&str> = TEXT.lines().collect();
         lines.swap(2, 4);
         assert!(refused(&lines.join("\n")).1.contains("definition of private comes after"));
+    }
+
+    #[test]
+    fn an_array_loads_as_its_lines_do() {
+        let (_dir, backup) = place_for_backup().unwrap();
+        read("t", TEXT.as_bytes(), &backup, false).unwrap();
+        let mut array = String::new();
+        let append = |line: &str| {
+            array.push_str(line);
+            Ok(())
+        };
+        write(&backup, true, append).unwrap();
+
+        let items: Vec<Value> = serde_json::from_str(&array).unwrap();
+        assert_eq!(items.len(), TEXT.lines().count());
+        let [mut of_array, mut of_lines] = [Vec::new(), Vec::new()];
+        assert!(
+            make(array.as_bytes(), &mut of_array, false).is_ok()
+                && make(TEXT.as_bytes(), &mut of_lines, false).is_ok()
+        );
+        assert_eq!(of_array, of_lines);
+    }
+
+    #[test]
+    fn different_records_of_one_key_are_refused_unless_the_last_is_to_stay() {
+        let text = TEXT
+            .replacen(r#""type":"string"}"#, r#""type":"string"},{"name":"n","type":"u64"}"#, 1)
+            .replace(r#"{"text":"b"}"#, r#"{"text":"a","n":1}"#)
+            .replace(r#"{"text":"a"}"#, r#"{"text":"a","n":2}"#);
+        let (line, why) = refused(&text);
+        assert!(line == 5 && why.contains("line 4 has the same key"), "{why}");
+        assert!(make(text.as_bytes(), sink(), true).is_ok());
     }
 
     #[test]

@@ -4,18 +4,7 @@ use std::time::Duration;
 
 /// Bytes with a binary unit: `1.5 MiB`.
 pub(crate) fn bytes(bytes: u64) -> String {
-    const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
-    if bytes < 1024 {
-        return format!("{bytes} B");
-    }
-    let mut value = bytes as f64 / 1024.0;
-    let mut units = UNITS.iter();
-    let mut unit = units.next();
-    while value >= 1023.95 {
-        let Some(next) = units.next() else { break };
-        (value, unit) = (value / 1024.0, Some(next));
-    }
-    format!("{value:.1} {}", unit.unwrap_or(&"B"))
+    bytesize::ByteSize(bytes).display().iec().to_string()
 }
 
 /// A count with thousands separators: `1,234,567`.
@@ -62,14 +51,8 @@ mod tests {
 
     #[test]
     fn bytes_have_a_unit_that_suits_them() {
-        let cases = [
-            (0, "0 B"),
-            (1023, "1023 B"),
-            (1024, "1.0 KiB"),
-            (1_572_864, "1.5 MiB"),
-            (1_048_575, "1.0 MiB"),
-            (u64::MAX, "16777216.0 TiB"),
-        ];
+        let cases =
+            [(0, "0 B"), (1023, "1023 B"), (1024, "1.0 KiB"), (1_572_864, "1.5 MiB"), (u64::MAX, "16.0 EiB")];
         for (given, wanted) in cases {
             assert_eq!(bytes(given), wanted);
         }

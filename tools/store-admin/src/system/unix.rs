@@ -3,11 +3,11 @@
 use std::fs::{Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _, chown};
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
 use std::process::{ExitCode, Stdio};
 
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, kill_process, setrlimit};
-pub(crate) use sd_notify::NotifyState;
 use tokio::process::{Child, Command};
 pub(crate) use tokio::signal::unix::Signal as Hangups;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -70,9 +70,19 @@ pub(crate) fn raise_open_files_limit() {
     let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
 }
 
-/// It does nothing without systemd.
-pub(crate) fn tell_systemd(state: NotifyState<'_>) {
-    if let Err(error) = sd_notify::notify(&[state]) {
+/// Sends a state of sd_notify(3), such as `READY=1`. It does nothing without systemd.
+pub(crate) fn tell_systemd(state: &str) {
+    let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
+    let address = match socket.as_encoded_bytes() {
+        #[cfg(target_os = "linux")]
+        [b'@', name @ ..] => <SocketAddr as std::os::linux::net::SocketAddrExt>::from_abstract_name(name),
+        _ => SocketAddr::from_pathname(&socket),
+    };
+
+    let line = format!("{state}\n");
+    if let Err(error) =
+        address.and_then(|address| UnixDatagram::unbound()?.send_to_addr(line.as_bytes(), &address))
+    {
         tracing::warn!(%error, "systemd cannot be notified");
     }
 }

@@ -109,16 +109,7 @@ pub(crate) fn end_as_interrupted() {
 /// Windows has no such limit.
 pub(crate) fn raise_open_files_limit() {}
 
-/// What a node tells systemd on Linux.
-#[expect(dead_code, reason = "Windows has no systemd, which would read the fields")]
-pub(crate) enum NotifyState<'a> {
-    Ready,
-    Stopping,
-    Status(&'a str),
-    ExtendTimeoutUsec(u32),
-}
-
-pub(crate) fn tell_systemd(_state: NotifyState<'_>) {}
+pub(crate) fn tell_systemd(_state: &str) {}
 
 pub(crate) fn detach(child: &mut Command) {
     child.env(STOP_AT_INPUT, "1").stdin(Stdio::piped()).creation_flags(CREATE_NEW_PROCESS_GROUP);

@@ -220,9 +220,6 @@ fn json_is_read_exactly_or_refused() {
     assert_eq!(node.done("get word n").trim_end(), exact);
     let windows = node.file("windows.ndjson", format!("\u{feff}{exact}\r\n\r\n{exact}\r\n"));
     node.process.done(&["load", "word", windows.to_str().unwrap()]);
-    let utf16: Vec<u8> = format!("\u{feff}{exact}\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let utf16 = node.file("utf16.ndjson", utf16);
-    node.fails(&["load", "word", utf16.to_str().unwrap()], REFUSED, &["UTF-16: save it as UTF-8"]);
 }
 
 #[test]

@@ -11,7 +11,7 @@ fn line(lines: &mut String, name: &str, size: u64) {
 }
 
 #[test]
-fn lines_with_one_key_keep_their_order_and_a_bad_line_is_named_while_others_travel() {
+fn lines_with_one_key_keep_their_order_and_a_late_bad_line_stops_all_writes() {
     let dir = tempfile::tempdir().unwrap();
     let node = NodeProcess::launch("n1@127.0.0.1", &[]);
     let fields = ["--field", "name:string", "--field", "size:u64", "--key", "name"];
@@ -29,14 +29,18 @@ fn lines_with_one_key_keep_their_order_and_a_bad_line_is_named_while_others_trav
         }
     }
     std::fs::write(&file, &lines).unwrap();
-    assert_eq!(node.done(&["load", "fruit", path]), "wrote 9,000 records to fruit\n");
+    assert_says(
+        &node.refused(&["load", "fruit", path]),
+        &["line 101 (and", "line 1 has the same key", "--keep-last"],
+    );
+    assert_eq!(node.done(&["load", "fruit", path, "--keep-last"]), "wrote 9,000 records to fruit\n");
     assert!(node.done(&["get", "fruit", "often"]).contains("8900"));
     assert!(node.done(&["get", "fruit", "seldom 0"]).contains("8901"));
     assert!(node.done(&["get", "fruit", "seldom 1"]).contains("7901"));
     node.done(&["load", "basket", path]);
     assert_eq!(node.done(&["get", "basket", "often"]).lines().count(), 90);
 
-    // Line 9,001 begins a batch that has no bad line, 10,005 is bad.
+    // Line 10,005 is bad.
     for number in 0..2_000 {
         match number {
             1_004 => lines.push_str("{\"name\":7}\n"),
@@ -44,20 +48,17 @@ fn lines_with_one_key_keep_their_order_and_a_bad_line_is_named_while_others_trav
         }
     }
     std::fs::write(&file, &lines).unwrap();
-    let why = node.refused(&["load", "fruit", path]);
-    assert!(
-        why.contains("line 10005") && why.contains("nothing of lines 10001 to 10005 was written"),
-        "{why}"
+    assert_says(
+        &node.refused(&["load", "fruit", path, "--keep-last"]),
+        &["line 10005", "nothing was written"],
     );
-    assert!(why.contains("10,000 records of the lines before were written"), "{why}");
-    assert!(node.done(&["get", "fruit", "late 999"]).contains("999"));
-    node.refused(&["get", "fruit", "late 1000"]);
+    node.refused(&["get", "fruit", "late 0"]);
 
     // The node rejects what the table does not accept.
     node.done(&["table", "set", "fruit", "--records-max", "9000"]);
     let others: String = lines.lines().take(9_000).map(|line| line.replace("once", "new") + "\n").collect();
     std::fs::write(&file, others).unwrap();
-    let why = node.refused(&["load", "fruit", path]);
+    let why = node.refused(&["load", "fruit", path, "--keep-last"]);
     assert!(why.contains(" line ") && why.contains("is full") && why.contains("written"), "{why}");
 }
 
@@ -92,7 +93,7 @@ fn a_missing_word_and_an_apostrophe_are_reported_with_the_flags_that_help() {
     };
 
     let load = ["load", "t", &file, "--escaped-tsv", "--missing", "NULL"];
-    assert_says(&printed(&load[..4]).1, &["warning: 1 cell with NULL", "line 3", "--missing NULL"]);
+    assert_says(&node.refused(&load[..4]), &["NULL", "line 3", "--missing NULL"]);
     assert_eq!(printed(&load).1, "");
 
     for command in ["dump", "scan"] {
@@ -102,4 +103,52 @@ fn a_missing_word_and_an_apostrophe_are_reported_with_the_flags_that_help() {
         assert_says(&warning, &["warning: 2 cells", "--plain-text"]);
         assert_eq!(printed(&line), (marked.replace('\'', ""), String::new()));
     }
+}
+
+#[test]
+fn each_command_reads_utf_16_and_takes_the_encoding_that_its_refusal_names() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = NodeProcess::launch("n1@localhost", &[]);
+    node.done("table create t --kind set --copy ram --field city:string --key city");
+    node.done(&["put", "t", r#"{"city":"Zürich"}"#]);
+    let file = dir.path().join("saved").display().to_string();
+    let definition =
+        node.done("table info t --definition").replace("city", "größe").replace("\"t\"", "\"u\"");
+
+    for (command, text) in [
+        (&["load", "t"][..], "city\nZürich\n".to_owned()),
+        (&["load", "--replace", "--all"], node.done("dump --all")),
+        (&["table", "create", "--from-json"], definition),
+        (&["config", "check"], "# Zürich\nvoter = true\n".to_owned()),
+    ] {
+        let line = [command, &[&file]].concat();
+        let utf16: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        std::fs::write(&file, utf16).unwrap();
+        node.done(&line);
+
+        std::fs::write(&file, text.chars().map(|letter| letter as u8).collect::<Vec<_>>()).unwrap();
+        assert_says(&node.refused(&line), &["is not UTF-8 text", "--encoding windows-1252"]);
+        assert_says(&node.refused(&[&line[..], &["--encoding", "utf-8"]].concat()), &["no text in UTF-8"]);
+        node.done(&[&line[..], &["--encoding", "windows-1252"]].concat());
+    }
+    assert_eq!(node.done("scan t"), "{\"city\":\"Zürich\"}\n");
+}
+
+#[test]
+fn the_name_of_a_dump_chooses_its_format() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = NodeProcess::launch("n1@localhost", &[]);
+    node.done("table create t --kind set --copy ram --field k:u64 --key k");
+    node.done(&["put", "t", r#"{"k":1}"#]);
+
+    for (name, start) in [("t.CSV", "\u{feff}k\r\n"), ("t.json", "[\n"), ("t.jsonl", "{"), ("t", "{")] {
+        let file = dir.path().join(name).display().to_string();
+        node.done(&["dump", "t", &file]);
+        assert!(std::fs::read_to_string(&file).unwrap().starts_with(start), "{name}");
+        assert_eq!(node.done(&["load", "t", &file]), "wrote 1 record to t\n");
+    }
+
+    let workbook = dir.path().join("t.xlsx");
+    assert!(!node.admin(&["dump", "t", workbook.to_str().unwrap()]).status.success());
+    assert!(!workbook.try_exists().unwrap());
 }

@@ -15,6 +15,7 @@ use super::old_cluster::{OldCluster, OldMember};
 use crate::args::GlobalArgs;
 use crate::commands::load;
 use crate::failure::{Context, Failure, Outcome};
+use crate::files::records::ReadOptions;
 use crate::files::text_dump;
 use crate::session::{connect, read_secret};
 
@@ -120,6 +121,7 @@ impl NewCluster {
             token_file: None,
             timeout: TIMEOUT,
             progress: false,
+            encoding: None,
         }
     }
 }
@@ -129,7 +131,7 @@ async fn load_local(client: &AdminClient, flags: &GlobalArgs, table: &TableName,
     if is_read_only {
         client.set_table_options(table, vec![TableOption::ReadOnly(false)]).await?;
     }
-    load::one(flags, table, file, None, Default::default()).await?;
+    load::one(flags, table, file, ReadOptions::default()).await?;
     if is_read_only {
         client.set_table_options(table, vec![TableOption::ReadOnly(true)]).await?;
     }
@@ -140,7 +142,7 @@ async fn load_local(client: &AdminClient, flags: &GlobalArgs, table: &TableName,
 pub(super) async fn backup_of(dump: &Path, backup: &Path) -> Outcome {
     let (lines, backup) = (BufReader::new(File::open(dump).context(dump.display())?), backup.to_owned());
     let converted = tokio::task::spawn_blocking(move || {
-        text_dump::read("the dump of the old data", lines, &backup)?;
+        text_dump::read("the dump of the old data", lines, &backup, false)?;
         File::open(&backup).and_then(|file| file.sync_all()).context(backup.display())
     });
     converted.await.map_err(Failure::new)?

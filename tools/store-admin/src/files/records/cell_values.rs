@@ -1,24 +1,30 @@
 //! What the cells of one file mean, and why a cell is refused.
 
-use serde_json::Value as Json;
 use tabularaft::schema::__private::{LogicalType, Named};
+use tabularaft::schema::Value;
 
 use super::cell::{Cell, CellForm};
-use super::csv_cells::{from_cell, from_text, is_number, may_be_empty, quoted, unmarked};
+use super::csv_cells::{from_cell, from_text, is_binary, is_number, is_text, may_be_empty, quoted, unmarked};
 use super::csv_numbers::{Numbers, without_spaces};
 use super::example_values::example_text;
 use super::export_advice::{self, for_value, refusal};
-use super::missing_words::{ESCAPED_NULL, known_word, missing_flag};
-use super::source::ReadOptions;
+use super::missing_words::{ESCAPED_NULL, QUOTED_EMPTY, known_word, missing_flag};
+use super::record_reader::ReadOptions;
 
+#[derive(Clone)]
 pub(super) struct CellValues {
     numbers: Numbers,
     /// The words of `--missing`.
     missing_words: Vec<String>,
     separator: Option<u8>,
     is_escaped: bool,
-    /// A space follows a separator in the header.
-    pub(super) is_spaced: bool,
+}
+
+/// Why a cell has no value.
+pub(super) enum CellFault {
+    NotText,
+    DecimalMark(String),
+    Invalid(String),
 }
 
 impl CellValues {
@@ -28,36 +34,44 @@ impl CellValues {
             missing_words: options.missing_words.clone(),
             separator,
             is_escaped: options.escaped_tsv,
-            is_spaced: false,
         }
     }
 
     /// `None` leaves the field to its default.
-    pub(super) fn value(&mut self, cell: &Cell, field: &Named) -> Result<Option<Json>, String> {
+    pub(super) fn value(&mut self, cell: Cell<'_>, field: &Named) -> Result<Option<Value>, CellFault> {
         let value = if self.is_missing(cell, field) {
-            Ok(is_optional(field).then_some(Json::Null))
+            missing_value(field)
         } else {
-            self.present_value(cell, field)
+            self.present_value(cell, field)?
         };
-
-        let why = match value {
-            Ok(None) if field.default.is_none() => {
-                format!("field `{}` is missing: expected {}", field.name, field.of)
-            }
-            Ok(value) => return Ok(value),
-            Err(why) => why,
-        };
-        Err(refusal(&why, self.example_cell(field.of.required()), self.way_out(cell, field)))
+        if value.is_none() && field.default.is_none() {
+            return Err(CellFault::Invalid(format!(
+                "field `{}` is missing: expected {}",
+                field.name, field.of
+            )));
+        }
+        Ok(value)
     }
 
-    /// Whether the cell is `\N` of `--escaped-tsv`, or a word of `--missing`.
-    pub(super) fn is_missing(&self, cell: &Cell, field: &Named) -> bool {
-        let is_named = |given: &String| self.unquoted_word(cell, field) == Some(given);
-        cell.form == CellForm::Null || self.missing_words.iter().any(is_named)
+    /// The reason, with a value that loads and the way out.
+    pub(super) fn explained(&self, why: &str, cell: Cell<'_>, field: &Named) -> String {
+        refusal(why, self.example_cell(field.of.required()), self.way_out(cell, field))
+    }
+
+    /// Whether the cell is `\N` of `--escaped-tsv`, or a word of `--missing`. In a field of JSON, so is `null`.
+    pub(super) fn is_missing(&self, cell: Cell<'_>, field: &Named) -> bool {
+        let is_named = |given: &String| match cell.is_quoted() {
+            true => cell.content.is_empty() && given == QUOTED_EMPTY,
+            false => self.unquoted_word(cell, field) == Some(given),
+        };
+        let is_json = matches!(field.of.required(), LogicalType::Json | LogicalType::Tagged(_));
+        cell.form == CellForm::Null
+            || self.missing_words.iter().any(is_named)
+            || (is_json && is_optional(field) && cell.content.trim_ascii() == b"null")
     }
 
     /// Whether the cell has a word of `--missing`. As text, such a word needs its quotes.
-    pub(super) fn has_named_word(&self, cell: &Cell) -> bool {
+    pub(super) fn has_named_word(&self, cell: Cell<'_>) -> bool {
         self.missing_words.iter().any(|word| word.as_bytes() == cell.content)
     }
 
@@ -66,41 +80,43 @@ impl CellValues {
         self.is_escaped || !self.missing_words.is_empty()
     }
 
-    /// The cell's word, if some program writes that word for a missing value.
-    pub(super) fn known_missing_word(&self, cell: &Cell, field: &Named) -> Option<&'static str> {
-        known_word(self.unquoted_word(cell, field)?)
+    /// The cell's word, if the word may stand for a missing value. `--missing` names all such words of a file.
+    pub(super) fn word_in_doubt(&self, cell: Cell<'_>, field: &Named) -> Option<&'static str> {
+        let may_be_meant = self.missing_words.is_empty()
+            && (may_be_missing(field) || cell.content == ESCAPED_NULL.as_bytes());
+        if !may_be_meant || self.is_missing(cell, field) {
+            return None;
+        }
+        // Of the programs that write escapes, only MySQL's client has a word.
+        known_word(self.unquoted_word(cell, field)?).filter(|word| !self.is_escaped || *word == "NULL")
     }
 
     /// Quotes make text of any word, and so does the doubled backslash in `\\N`.
-    fn unquoted_word<'c>(&self, cell: &'c Cell, field: &Named) -> Option<&'c str> {
-        let text = cell.text().ok().filter(|_| cell.form != CellForm::Quoted)?;
-        let keeps_spaces = is_text(field.of.required()) && !self.is_spaced;
-        let word = if keeps_spaces { text } else { text.trim() };
+    fn unquoted_word<'c>(&self, cell: Cell<'c>, field: &Named) -> Option<&'c str> {
+        let text = cell.text().filter(|_| !cell.is_quoted())?;
+        let word = if is_text(field.of.required()) { text } else { text.trim() };
         (!self.is_escaped || word != ESCAPED_NULL).then_some(word)
     }
 
-    fn present_value(&mut self, cell: &Cell, field: &Named) -> Result<Option<Json>, String> {
+    fn present_value(&mut self, cell: Cell<'_>, field: &Named) -> Result<Option<Value>, CellFault> {
         let of = field.of.required();
         let within_field = |why: &str| format!("field `{}`: {why}", field.name);
-        // MySQL writes a blob as it is, and such bytes may look like base64.
-        if is_binary(of) && self.is_escaped && !cell.content.is_empty() && !cell.content.starts_with(b"\\x") {
-            return Err(within_field("--escaped-tsv needs bytes in hexadecimal digits"));
-        }
-        let text = cell.text().map_err(|why| {
-            if is_binary(of) { within_field("the bytes are not encoded") } else { why.into() }
+        let text = cell.text().ok_or_else(|| match is_binary(of) {
+            true => CellFault::Invalid(within_field("the bytes are not encoded")),
+            false => CellFault::NotText,
         })?;
 
         let number = is_number(of).then(|| self.plain_number(text, of)).transpose();
-        let number = number.map_err(|why| within_field(&why))?.flatten();
+        let number = number.map_err(|why| CellFault::DecimalMark(within_field(&why)))?.flatten();
         let text = number.as_deref().unwrap_or(text);
 
         let is_verbatim = if self.is_escaped {
             may_be_empty(of) || *of == LogicalType::Char
         } else {
-            may_be_empty(of) && text.is_empty() && self.keeps_empty_text()
+            may_be_empty(of) && text.is_empty() && (cell.is_quoted() || self.keeps_empty_text())
         };
         let value = if is_verbatim { from_text(of, text).map(Some) } else { from_cell(&field.of, text) };
-        value.map_err(|error| error.within(&field.name).to_string())
+        value.map_err(|error| CellFault::Invalid(error.within(&field.name).to_string()))
     }
 
     /// `None` if the text has no separator to remove.
@@ -116,11 +132,12 @@ impl CellValues {
 
     /// A value of the type, as this file writes that value.
     pub(super) fn example_cell(&self, of: &LogicalType) -> Option<String> {
+        let own = example_text(of)?;
         let text = match of {
             LogicalType::Bytes => "\\x00ff".to_owned(),
             LogicalType::ByteArray(length) => format!("\\x{}", "00".repeat(*length)),
-            _ if is_number(of) => self.numbers.with_own_mark(&example_text(of)?),
-            _ => example_text(of)?,
+            _ if is_number(of) => self.numbers.with_own_mark(&own),
+            _ => own,
         };
         if self.is_escaped {
             return Some(text.replace('\\', "\\\\"));
@@ -129,18 +146,17 @@ impl CellValues {
         Some(if needs_quotes { quoted(&text) } else { text })
     }
 
-    fn way_out(&self, cell: &Cell, field: &Named) -> Option<String> {
+    fn way_out(&self, cell: Cell<'_>, field: &Named) -> Option<String> {
         let of = field.of.required();
-        let text = String::from_utf8_lossy(&cell.content);
+        let text = String::from_utf8_lossy(cell.content);
         let is_missing = self.is_missing(cell, field);
         let looks_missing = is_missing || known_word(text.trim()).is_some();
-        let may_be_missing = is_optional(field) || field.default.is_some();
 
-        Some(match self.known_missing_word(cell, field) {
+        Some(match self.unquoted_word(cell, field).and_then(known_word) {
             _ if is_missing && is_text(of) && !self.is_escaped => {
                 format!("{}, and text that equals a word of --missing needs quotes", export_advice::REQUIRED)
             }
-            _ if looks_missing && !may_be_missing => export_advice::REQUIRED.to_owned(),
+            _ if looks_missing && !may_be_missing(field) => export_advice::REQUIRED.to_owned(),
             Some(word) => format!("if the word stands for a missing value, give {}", missing_flag(word)),
             None if looks_missing => "write a missing value as an empty cell".to_owned(),
             None if is_binary(of) && self.is_escaped => export_advice::ESCAPED_BYTES.to_owned(),
@@ -153,10 +169,11 @@ pub(super) const fn is_optional(field: &Named) -> bool {
     matches!(field.of, LogicalType::Optional(_))
 }
 
-pub(super) const fn is_text(of: &LogicalType) -> bool {
-    matches!(of, LogicalType::String | LogicalType::Char)
+pub(super) const fn may_be_missing(field: &Named) -> bool {
+    is_optional(field) || field.default.is_some()
 }
 
-const fn is_binary(of: &LogicalType) -> bool {
-    matches!(of, LogicalType::Bytes | LogicalType::ByteArray(_))
+/// `None` leaves the field to its default.
+pub(super) fn missing_value(field: &Named) -> Option<Value> {
+    is_optional(field).then_some(Value::Null)
 }

@@ -1,7 +1,11 @@
 //! The value of a column in a record. Plain text and integers are written as they lie in the record.
 
+use serde_json::Value as Json;
 use tabularaft::schema::__private::{FieldPath, FieldValue, LogicalType};
 use tabularaft::schema::{RecordError, Value};
+
+use super::byte_forms::looks_like_digest;
+use super::csv_cells::is_binary;
 
 pub(super) enum ColumnValue<'r> {
     Text(&'r str),
@@ -32,7 +36,16 @@ impl<'r> ColumnValue<'r> {
             Self::Text(text) => serde_json::to_writer(line, text),
             Self::Unsigned(number) => serde_json::to_writer(line, number),
             Self::Signed(number) => serde_json::to_writer(line, number),
-            Self::Other(value) => serde_json::to_writer(line, &of.to_json(value)?),
+            Self::Other(value) => match of.to_json(value)? {
+                // Every reader of JSON reads the same string, and `load` sees that the string is not hexadecimal.
+                Json::String(base64) if is_binary(of.required()) && looks_like_digest(&base64) => {
+                    let escaped: String =
+                        base64.bytes().take(1).map(|first| format!("\\u{first:04x}")).collect();
+                    line.extend(format!("\"{escaped}{}\"", base64.get(1..).unwrap_or_default()).bytes());
+                    Ok(())
+                }
+                json => serde_json::to_writer(line, &json),
+            },
         };
         written.expect("a vector takes any JSON");
         Ok(())

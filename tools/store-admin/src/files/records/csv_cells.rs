@@ -1,8 +1,7 @@
 //! The value of a field as the text of a CSV cell, and back. The field's type decides what a cell means.
 
-use serde_json::Value as Json;
 use tabularaft::schema::__private::LogicalType;
-use tabularaft::schema::RecordError;
+use tabularaft::schema::{RecordError, Value};
 
 use super::exported_values::in_own_form;
 
@@ -30,22 +29,36 @@ pub(super) fn is_number(of: &LogicalType) -> bool {
     matches!(of.required(), LogicalType::Integer(_) | LogicalType::F32 | LogicalType::F64)
 }
 
-/// The JSON form of a cell; `None` if the cell gives no value.
-pub(super) fn from_cell(of: &LogicalType, cell: &str) -> Result<Option<Json>, RecordError> {
+/// The stored value of a cell; `None` if the cell gives no value.
+pub(super) fn from_cell(of: &LogicalType, cell: &str) -> Result<Option<Value>, RecordError> {
     let required = of.required();
-    let is_text = matches!(required, LogicalType::String | LogicalType::Char);
-    let cell = if is_text { cell } else { cell.trim() };
+    let is_optional = matches!(of, LogicalType::Optional(_));
+    let cell = if is_text(required) { cell } else { cell.trim() };
     match cell {
-        "" if required != of => Ok(Some(Json::Null)),
+        "" if is_optional => Ok(Some(Value::Null)),
         "" if !may_be_empty(of) => Ok(None),
+        // Base64 has no apostrophe, and a dump puts one before base64 that looks hexadecimal.
+        _ if is_binary(required) => {
+            from_text(required, cell.strip_prefix(TEXT_MARK).unwrap_or(cell)).map(Some)
+        }
         _ => from_text(required, unmarked(cell)).map(Some),
     }
 }
 
-/// The JSON form of text in the type's own form, or else in a form of other programs.
-pub(super) fn from_text(of: &LogicalType, text: &str) -> Result<Json, RecordError> {
-    let value = of.parse_text(text).or_else(|error| of.parse_text(&in_own_form(of, text).ok_or(error)?))?;
-    of.to_json(&value)
+/// The stored value of text in the type's own form, or else in a form of other programs.
+pub(super) fn from_text(of: &LogicalType, text: &str) -> Result<Value, RecordError> {
+    if matches!(of, LogicalType::String) {
+        return Ok(Value::String(text.to_owned()));
+    }
+    of.parse_text(text).or_else(|error| of.parse_text(&in_own_form(of, text).ok_or(error)?))
+}
+
+pub(super) const fn is_text(of: &LogicalType) -> bool {
+    matches!(of, LogicalType::String | LogicalType::Char)
+}
+
+pub(super) const fn is_binary(of: &LogicalType) -> bool {
+    matches!(of, LogicalType::Bytes | LogicalType::ByteArray(_))
 }
 
 pub(super) fn quoted(text: &str) -> String {

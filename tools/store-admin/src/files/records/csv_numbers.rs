@@ -14,6 +14,7 @@ pub(crate) enum DecimalMark {
 }
 
 /// Reads the numbers of one file, which has one decimal mark.
+#[derive(Clone)]
 pub(super) struct Numbers {
     mark: Option<DecimalMark>,
     /// Whether the user has named the mark. Only then is the other one taken for a separator of thousands.
@@ -38,6 +39,15 @@ impl Numbers {
 
     /// The number with a point and without separators. Text that is no number in any notation stays as it is.
     pub(super) fn plain(&mut self, cell: &str, is_integer: bool) -> Result<String, String> {
+        // The usual case.
+        if self.mark == Some(DecimalMark::Point)
+            && !is_integer
+            && !cell.contains(',')
+            && cell.matches('.').count() == 1
+        {
+            return Ok(cell.to_owned());
+        }
+
         let with_point = read(cell, '.', ',');
         let with_comma = read(cell, ',', '.');
         if with_point == with_comma {

@@ -1,254 +1,333 @@
-//! Records from rows of cells: a row with the names of the fields, then a row for each record.
+//! Records from rows of cells: a header with the names of the fields, then a row for each record.
 
-use serde_json::Map;
+use std::io::BufRead;
+
 use tabularaft::schema::__private::{LogicalType, Named};
+use tabularaft::schema::Value;
 
-use super::cell::{Cell, CellForm, RowSource, shown};
-use super::cell_values::{CellValues, is_optional, is_text};
-use super::column_names::field_of;
-use super::csv_cells::{may_be_empty, unmarked};
-use super::escaped_rows::unescaped;
+use super::byte_forms::{ByteForms, FieldText};
+use super::cell::{Cell, CellForm, Row, RowSource};
+use super::cell_values::{CellFault, CellValues, is_optional, may_be_missing, missing_value};
+use super::csv_cells::{is_binary, may_be_empty};
+use super::csv_doubts::CsvDoubts;
+use super::csv_header::{ColumnRole, Header, has_mark};
+use super::escaped_rows::EscapedRows;
 use super::export_advice;
-use super::missing_words::ESCAPED_NULL;
-use super::remarks::{FileReport, Remark, Remarks};
-use super::source::{NO_COMMENTS, ReadOptions, RecordReader, Source};
+use super::head::{Head, HeadLine};
+use super::quoted_rows::QuotedRows;
+use super::record_reader::RecordReader;
+use super::spool::{FoundRecord, Spool};
+use crate::files::refusals::{Fault, Refusals, Stop};
 
-pub(super) struct CsvRecords<'i> {
-    rows: Box<dyn RowSource + 'i>,
-    values: CellValues,
-    /// Empty before the first row.
-    columns: Vec<Column>,
-    /// Tabs separate the cells, and the file is read as CSV.
-    may_be_escaped: bool,
-    /// A program that quotes every name in the header means nothing by its quotes.
-    quotes_all_text: bool,
-    remarks: Remarks,
-}
+/// Reads a whole file into the spool, and returns the notes for the user.
+pub(super) fn read(
+    head: &Head,
+    rest: impl BufRead,
+    reader: &mut RecordReader,
+    spool: &mut Spool,
+    refusals: &mut Refusals,
+) -> Result<Vec<String>, Stop> {
+    let Some(header_line) = head.header(&reader.layout) else { return Ok(Vec::new()) };
+    let separator = header_line.separator();
+    let mut rows = row_source(head.from(Some(header_line), rest), header_line.number, separator, reader);
+    let mut row = Row::default();
+    rows.read(&mut row, true)?;
 
-#[derive(PartialEq)]
-enum Column {
-    Field(Box<Named>),
-    Skipped,
-    Unnamed,
-}
-
-impl<'i> CsvRecords<'i> {
-    pub(super) fn new(rows: Box<dyn RowSource + 'i>, separator: Option<u8>, options: &ReadOptions) -> Self {
-        Self {
-            rows,
-            values: CellValues::new(separator, options),
-            columns: Vec::new(),
-            may_be_escaped: separator == Some(b'\t') && !options.escaped_tsv,
-            quotes_all_text: false,
-            remarks: Remarks::default(),
-        }
+    let header = Header::read(&row, reader, refusals)?;
+    let options = &reader.options;
+    let is_settled = options.format.is_some() || options.escaped_tsv || header.is_quoted;
+    let mut file = CsvFile {
+        values: CellValues::new(separator, options),
+        bytes: reader.byte_forms.clone(),
+        doubts: CsvDoubts::new(separator, is_settled),
+        header,
+        given: Vec::new(),
+    };
+    for title in head.lines().take_while(|line| line.number < header_line.number) {
+        file.check_title(title, separator, reader)?;
     }
 
-    fn read_header(&mut self, cells: &[Cell], reader: &mut RecordReader) -> Result<(), String> {
-        let names = cells.iter().map(|cell| cell.text().map(str::trim)).collect::<Result<Vec<_>, _>>();
-        let names = names
-            .map_err(|why| format!("{why}; the first row must name the fields; {}", export_advice::HEADER))?;
-        // Excel names the separator in such a line.
-        if names.first() != Some(&"sep=") {
-            self.columns = columns(&names, reader)?;
-            self.quotes_all_text = cells.iter().all(|cell| cell.form == CellForm::Quoted);
-            self.values.is_spaced = cells.iter().any(|cell| cell.content.starts_with(b" "));
-            self.may_be_escaped &= !self.quotes_all_text;
+    let ended = file.read_rows(&mut *rows, reader, spool, refusals);
+    file.doubts.refuse(reader.options.escaped_tsv, refusals);
+    file.bytes.refuse_doubts(&reader.layout, refusals);
+    spool.is_quoted_empty_missing = file.doubts.is_quoted_empty_missing();
+    ended.map(|()| file.doubts.notes())
+}
+
+fn row_source<'i>(
+    input: impl BufRead + 'i,
+    first_line: u64,
+    separator: Option<u8>,
+    reader: &RecordReader,
+) -> Box<dyn RowSource + 'i> {
+    match reader.options.escaped_tsv {
+        true => Box::new(EscapedRows::new(input, first_line, reader.text_bytes_max())),
+        false => Box::new(QuotedRows::new(separator, input, first_line, reader.text_bytes_max())),
+    }
+}
+
+#[derive(Clone)]
+struct CsvFile {
+    header: Header,
+    values: CellValues,
+    bytes: ByteForms,
+    doubts: CsvDoubts,
+    /// The values of the present row, by the places of the fields.
+    given: Vec<Option<Value>>,
+}
+
+impl CsvFile {
+    fn read_rows(
+        &mut self,
+        rows: &mut dyn RowSource,
+        reader: &mut RecordReader,
+        spool: &mut Spool,
+        refusals: &mut Refusals,
+    ) -> Result<(), Stop> {
+        let mut row = Row::default();
+        while rows.read(&mut row, self.header.is_spaced)? {
+            if self.is_filler(&row, reader) {
+                continue;
+            }
+            if self.header.is_repeated_by(&row) {
+                self.take_repeated_header(&row, reader, refusals)?;
+            } else if let Some(record) = self.record(&row, reader, refusals)? {
+                spool.push(record, refusals)?;
+            }
         }
         Ok(())
     }
 
-    fn record(&mut self, cells: &[Cell], reader: &RecordReader) -> Result<Vec<u8>, String> {
-        let named =
-            self.columns.iter().rposition(|column| *column != Column::Unnamed).map_or(0, |last| last + 1);
-        if cells.len() < named {
-            return Err(format!(
-                "the row has {} cells, and the first row names {named} columns",
-                cells.len()
+    /// Spreadsheets save rows of blank cells. A database exports such a row only for a record.
+    fn is_filler(&self, row: &Row, reader: &RecordReader) -> bool {
+        let is_exported = reader.options.escaped_tsv && row.len() == self.header.columns.len();
+        !is_exported
+            && row.cells().all(|cell| cell.is_blank() && (self.header.is_quoted || !cell.is_quoted()))
+    }
+
+    /// It leaves no trace in what is known about the file.
+    fn could_be_record(&self, row: &Row, reader: &RecordReader) -> bool {
+        matches!(self.clone().record(row, reader, &mut Refusals::new()), Ok(Some(_)))
+    }
+
+    fn check_title(
+        &self,
+        title: HeadLine<'_>,
+        separator: Option<u8>,
+        reader: &RecordReader,
+    ) -> Result<(), Stop> {
+        let mut row = Row::default();
+        let is_row =
+            row_source(title.text, title.number, separator, reader).read(&mut row, self.header.is_spaced);
+        // Excel names the separator in such a line.
+        let is_content =
+            matches!(is_row, Ok(true)) && !self.is_filler(&row, reader) && !title.text.starts_with(b"sep=");
+        if is_content && self.could_be_record(&row, reader) {
+            let why = "it stands above the header, and could be a record; delete it if it is a title, or move it below the header";
+            return Err(Stop::At(title.number, why.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// The rows below may have their columns in another order.
+    fn take_repeated_header(
+        &mut self,
+        row: &Row,
+        reader: &mut RecordReader,
+        refusals: &mut Refusals,
+    ) -> Result<(), Stop> {
+        if row.cells().any(has_mark) || !self.could_be_record(row, reader) {
+            let is_quoted = self.header.is_quoted;
+            self.header = Header { is_quoted, ..Header::read(row, reader, refusals)? };
+            return Ok(());
+        }
+
+        let way_out =
+            if self.header.is_quoted { "remove the quotes of a cell" } else { "put a cell in quotes" };
+        refusals.add(Fault::RepeatedHeader, row.line, || {
+            format!("the row repeats the header, and could be a record too; delete the row, or {way_out} to load it")
+        });
+        Ok(())
+    }
+
+    /// `None` if the row has got a refusal.
+    fn record(
+        &mut self,
+        row: &Row,
+        reader: &RecordReader,
+        refusals: &mut Refusals,
+    ) -> Result<Option<FoundRecord>, Stop> {
+        if let Some(why) = self.wrong_shape(row, reader) {
+            refusals.add(Fault::Record, row.line, || self.with_flag_advice(why, row));
+            return Ok(None);
+        }
+
+        let fields = reader.layout.fields();
+        self.given.clear();
+        self.given.resize(fields.len(), None);
+        let (mut is_whole, mut quoted_empty) = (true, Vec::new());
+        for (at, cell) in row.cells().take(self.header.named_columns).enumerate() {
+            let Some(column) = self.header.columns.get(at) else { break };
+            let (cell, role) = (column.trimmed(cell), column.role);
+            self.doubts.note_form(cell, row.line);
+            let ColumnRole::Field(place) = role else { continue };
+            let Some(field) = fields.get(place) else { continue };
+
+            match self.value(cell, (place, field), row.line, reader, refusals) {
+                Ok(value) => {
+                    if let Some(given) = self.given.get_mut(place) {
+                        *given = value;
+                    }
+                }
+                Err(fault) => {
+                    self.refuse_cell(fault, (at, cell), (place, field), row, refusals);
+                    is_whole = false;
+                }
+            }
+            if self.is_in_doubt_as_quoted_empty(cell, field) {
+                self.doubts.note_quoted_empty(row.line);
+                quoted_empty.push(place);
+            }
+        }
+        if is_whole { self.encode(row.line, &quoted_empty, reader, refusals) } else { Ok(None) }
+    }
+
+    fn wrong_shape(&self, row: &Row, reader: &RecordReader) -> Option<String> {
+        let Header { columns, named_columns, .. } = &self.header;
+        if row.len() < *named_columns {
+            return Some(format!(
+                "the row has {} cells, and the header names {named_columns} columns",
+                row.len()
             ));
         }
 
-        let mut object = Map::with_capacity(named);
-        for (at, cell) in cells.iter().enumerate() {
-            match self.columns.get(at) {
-                Some(Column::Skipped) => {}
-                Some(Column::Field(field)) => {
-                    let value = self.values.value(cell, field);
-                    let value =
-                        value.map_err(|why| format!("column {} has {}: {why}", at + 1, cell.shown()))?;
-                    object.extend(value.map(|value| (field.name.clone(), value)));
-                }
-                _ if cell.is_blank() => {}
-                _ => {
-                    let way_out = if at < named {
-                        export_advice::INDEX_COLUMN
-                    } else if reader.options.escaped_tsv {
-                        "write \\t for a tab in a text"
-                    } else {
-                        "a cell that contains the separator needs quotes"
-                    };
-                    return Err(format!(
-                        "column {} has no name in the first row, but has {}; {way_out}",
-                        at + 1,
-                        cell.shown()
-                    ));
-                }
-            }
-        }
-
-        let object = object.into();
-        reader.of_json(&object).map_err(|why| {
-            let example =
-                reader.refused_field(&object).and_then(|field| self.values.example_cell(field.of.required()));
-            export_advice::refusal(&why, example, None)
-        })
+        let has_name = |at: usize| columns.get(at).is_some_and(|column| column.role != ColumnRole::Unnamed);
+        let (at, cell) = row.cells().enumerate().find(|(at, cell)| !has_name(*at) && !cell.is_blank())?;
+        let way_out = if at < *named_columns {
+            export_advice::INDEX_COLUMN
+        } else if reader.options.escaped_tsv {
+            "write \\t for a tab in a text"
+        } else {
+            "a cell that contains the separator needs quotes"
+        };
+        Some(format!("column {} has no name in the header, but has {}; {way_out}", at + 1, cell.shown()))
     }
 
-    /// Spreadsheets save rows of blank cells. A database exports such a row only for a record.
-    fn is_filler(&self, cells: &[Cell], options: &ReadOptions) -> bool {
-        cells.iter().all(Cell::is_blank) && !(options.escaped_tsv && cells.len() == self.columns.len())
-    }
-
-    fn remark_on(&self, cell: &Cell, column: &Column) -> Option<Remark> {
-        let is_quoted = cell.form == CellForm::Quoted;
-        if is_quoted && cell.has_any_of(b"\r\n") {
-            return Some(Remark::SpansLines);
-        }
-
-        let Column::Field(field) = column else { return None };
+    /// A cell in doubt gets one of its meanings, so that the other checks of its row still run.
+    fn value(
+        &mut self,
+        cell: Cell<'_>,
+        (place, field): (usize, &Named),
+        line: u64,
+        reader: &RecordReader,
+        refusals: &mut Refusals,
+    ) -> Result<Option<Value>, CellFault> {
         if self.values.is_missing(cell, field) {
-            return None;
+            return self.values.value(cell, field);
         }
-        if self.may_be_escaped && looks_escaped(cell) && !self.values.has_named_word(cell) {
-            return Some(Remark::LooksEscaped);
-        }
-        if let Some(word) =
-            self.values.known_missing_word(cell, field).filter(|word| is_in_doubt(word, field))
-        {
-            return Some(Remark::LooksMissing(word));
-        }
-        if loses_apostrophe(cell, field) {
-            return Some(Remark::LostApostrophe);
+        if !self.values.has_named_word(cell) {
+            self.doubts.note_text(cell, field, line);
         }
 
-        if self.values.is_spaced
-            && cell.content.starts_with(b" ")
-            && *field.of.required() == LogicalType::String
-        {
-            return Some(Remark::LeadingSpace);
-        }
-
-        let is_empty_text =
-            cell.content.is_empty() && is_optional(field) && may_be_empty(field.of.required());
-        match cell.form {
-            _ if !is_empty_text => None,
-            CellForm::Bare if self.values.keeps_empty_text() => Some(Remark::BareEmpty),
-            CellForm::Quoted if !self.values.keeps_empty_text() && !self.quotes_all_text => {
-                Some(Remark::QuotedEmpty)
+        if let Some(word) = self.values.word_in_doubt(cell, field) {
+            let value = self.values.value(cell, field);
+            let is_variant = value.is_ok() && matches!(field.of.required(), LogicalType::Enum(_));
+            if !is_variant && (value.is_ok() || may_be_missing(field)) {
+                self.doubts.note_word(word, value.is_ok(), line);
+                return value.or_else(|_| Ok(missing_value(field)));
             }
-            _ => None,
+            return value;
+        }
+
+        let Some(text) = cell.text().filter(|_| is_binary(field.of.required())) else {
+            return self.values.value(cell, field);
+        };
+        // MySQL writes a blob as it is, and such bytes may look like base64.
+        let is_raw = cell.form == CellForm::Escaped && self.bytes.is_open(place);
+        let text = text.trim();
+        let shown = FieldText {
+            place,
+            text: text.trim_start_matches('\''),
+            line,
+            is_suspect: !text.starts_with('\''),
+            may_be_base64: !is_raw,
+        };
+        match self.bytes.note(&shown, &reader.layout, refusals) {
+            Some(hexadecimal) => self.values.value(Cell { content: hexadecimal.as_bytes(), ..cell }, field),
+            None if is_raw && !cell.content.is_empty() && !cell.content.starts_with(b"\\x") => {
+                Err(CellFault::Invalid(format!(
+                    "field `{}`: --escaped-tsv needs bytes in hexadecimal digits",
+                    field.name
+                )))
+            }
+            None => self.values.value(cell, field),
         }
     }
 
-    fn with_flag_advice(&self, why: String, cells: &[Cell]) -> String {
-        let has_sign = cells.iter().any(|cell| cell.form == CellForm::Quoted || cell.has_any_of(b"\\"));
-        if self.may_be_escaped && has_sign {
+    fn is_in_doubt_as_quoted_empty(&self, cell: Cell<'_>, field: &Named) -> bool {
+        let is_empty_text = cell.content.is_empty() && cell.is_quoted() && may_be_empty(field.of.required());
+        is_empty_text && self.header.is_quoted && is_optional(field) && !self.values.keeps_empty_text()
+    }
+
+    fn refuse_cell(
+        &self,
+        fault: CellFault,
+        (at, cell): (usize, Cell<'_>),
+        (place, field): (usize, &Named),
+        row: &Row,
+        refusals: &mut Refusals,
+    ) {
+        let (fault, why) = match fault {
+            CellFault::NotText => (Fault::NotText, String::new()),
+            CellFault::DecimalMark(why) => (Fault::DecimalMark, why),
+            CellFault::Invalid(why) => (Fault::Value(place), why),
+        };
+        refusals.add(fault, row.line, || {
+            let why = self.values.explained(&why, cell, field);
+            self.with_flag_advice(format!("column {} has {}: {why}", at + 1, cell.shown()), row)
+        });
+    }
+
+    /// `quoted_empty` has the places of the fields whose empty text may turn out to be a missing value.
+    fn encode(
+        &mut self,
+        line: u64,
+        quoted_empty: &[usize],
+        reader: &RecordReader,
+        refusals: &mut Refusals,
+    ) -> Result<Option<FoundRecord>, Stop> {
+        let layout = &reader.layout;
+        let with_missing = (!quoted_empty.is_empty()).then(|| {
+            let value = |(place, value): (usize, &Option<Value>)| {
+                if quoted_empty.contains(&place) { Some(Value::Null) } else { value.clone() }
+            };
+            layout.from_values(self.given.iter().enumerate().map(value))
+        });
+
+        match layout
+            .from_values(self.given.drain(..))
+            .and_then(|record| Ok((record, with_missing.transpose()?)))
+        {
+            Ok((record, with_missing)) => {
+                reader.check_size(&record).map_err(|why| Stop::At(line, why))?;
+                Ok(Some(FoundRecord { line, record, with_missing }))
+            }
+            Err(error) => {
+                let field = reader.refused_field(&error);
+                refusals.add(field.map_or(Fault::Record, |(place, _)| Fault::Value(place)), line, || {
+                    let example = field.and_then(|(_, field)| self.values.example_cell(field.of.required()));
+                    export_advice::refusal(&error.to_string(), example, None)
+                });
+                Ok(None)
+            }
+        }
+    }
+
+    fn with_flag_advice(&self, why: String, row: &Row) -> String {
+        let has_sign = row.cells().any(|cell| cell.is_quoted() || cell.has_any_of(b"\\"));
+        if self.doubts.may_be_escaped && has_sign {
             return format!("{why}; {}", export_advice::ESCAPED_TSV);
         }
         why
-    }
-}
-
-/// Whether the field would store the word as a value, although the file may mean that there is none.
-fn is_in_doubt(word: &str, field: &Named) -> bool {
-    match field.of.required() {
-        // The word is the name of a variant, or it is refused.
-        LogicalType::Enum(_) => false,
-        LogicalType::Json | LogicalType::Tagged(_) if word == "null" => false,
-        _ => is_optional(field) || word == ESCAPED_NULL,
-    }
-}
-
-fn loses_apostrophe(cell: &Cell, field: &Named) -> bool {
-    is_text(field.of.required())
-        && cell.form != CellForm::Escaped
-        && cell.content.starts_with(b"'")
-        && cell.text().is_ok_and(|text| unmarked(text) != text)
-}
-
-/// Whether the cell has quotes that CSV does not need, or backslashes that all are escapes.
-fn looks_escaped(cell: &Cell) -> bool {
-    match cell.form {
-        CellForm::Quoted => !cell.content.is_empty() && !cell.has_any_of(b"\t\""),
-        _ => cell.has_any_of(b"\\") && unescaped(&cell.content).is_some(),
-    }
-}
-
-fn columns(names: &[&str], reader: &mut RecordReader) -> Result<Vec<Column>, String> {
-    let skipped = reader.skipped.in_header(names, &reader.layout);
-    let mut columns = Vec::new();
-    for name in names {
-        let field = field_of(&reader.layout, name).map(|field| Column::Field(Box::new(field.clone())));
-        columns.push(match field {
-            _ if skipped.iter().any(|skipped| skipped == name) => Column::Skipped,
-            None if name.is_empty() => Column::Unnamed,
-            None => return Err(unknown_column(name, names, reader)),
-            Some(field) if columns.contains(&field) => {
-                return Err(format!("the column {} occurs twice", shown(name)));
-            }
-            Some(field) => field,
-        });
-    }
-    Ok(columns)
-}
-
-fn unknown_column(name: &str, header: &[&str], reader: &RecordReader) -> String {
-    let way_out = match name {
-        _ if header.iter().any(|name| field_of(&reader.layout, name).is_some()) => {
-            "--skip-column leaves a column out"
-        }
-        _ if name.starts_with('#') => return NO_COMMENTS.to_owned(),
-        _ if name.contains('|') => export_advice::BARS,
-        _ => export_advice::HEADER,
-    };
-    format!(
-        "there is no field {}; the first row of a CSV file names the fields, which are {}; {way_out}",
-        shown(name),
-        reader.field_names()
-    )
-}
-
-impl Source for CsvRecords<'_> {
-    fn next(&mut self, reader: &mut RecordReader) -> Result<Option<Vec<u8>>, String> {
-        while let Some(cells) = self.rows.row()? {
-            if self.is_filler(&cells, &reader.options) {
-                if !self.columns.is_empty() && self.record(&cells, reader).is_ok() {
-                    self.remarks.add(Remark::BlankRow, self.rows.line());
-                }
-            } else if self.columns.is_empty() {
-                self.read_header(&cells, reader)?;
-            } else {
-                let record = self.record(&cells, reader).map_err(|why| self.with_flag_advice(why, &cells))?;
-                for (cell, column) in cells.iter().zip(&self.columns) {
-                    if let Some(remark) = self.remark_on(cell, column) {
-                        self.remarks.add(remark, self.rows.line());
-                    }
-                }
-                return Ok(Some(record));
-            }
-        }
-        Ok(None)
-    }
-
-    fn number(&self) -> u64 {
-        self.rows.line()
-    }
-
-    fn input_bytes(&self) -> u64 {
-        self.rows.input_bytes()
-    }
-
-    fn report(&self) -> FileReport {
-        self.remarks.report(self.may_be_escaped)
     }
 }

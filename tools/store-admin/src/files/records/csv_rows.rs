@@ -6,22 +6,30 @@ use std::fmt::Write as _;
 use tabularaft::schema::__private::LogicalType;
 use tabularaft::schema::{RecordError, Value};
 
+use super::byte_forms::hex_digits;
+use super::column_names::is_same_name;
 use super::column_value::ColumnValue;
-use super::csv_cells::{TEXT_MARK, is_number, needs_mark};
+use super::csv_cells::{TEXT_MARK, is_binary, is_number, needs_mark};
+use super::format::BYTE_ORDER_MARK;
 use super::missing_words::known_word;
 use crate::output;
 
 /// A cell before it gets its mark and its quotes.
 pub(super) enum WrittenCell<'r> {
     Missing,
-    Text { text: Cow<'r, str>, needs_mark: bool },
+    /// `needs_quotes` if it would read as something else without them.
+    Text {
+        text: Cow<'r, str>,
+        needs_mark: bool,
+        needs_quotes: bool,
+    },
     Unsigned(u64),
     Signed(i64),
 }
 
 impl<'r> WrittenCell<'r> {
-    pub(super) fn of_name(name: &'r str) -> Self {
-        Self::Text { text: name.into(), needs_mark: needs_mark(name) }
+    fn of_name(name: &'r str) -> Self {
+        Self::Text { text: name.into(), needs_mark: needs_mark(name), needs_quotes: false }
     }
 
     /// A missing value is an empty cell. So is empty text, unless the field is optional.
@@ -33,14 +41,24 @@ impl<'r> WrittenCell<'r> {
             ColumnValue::Text(text) => text.into(),
             ColumnValue::Other(value) => of.required().to_text(&value)?.into(),
         };
-        let is_safe = is_number(of) || (text.is_empty() && of.required() == of);
-        Ok(Self::Text { needs_mark: !is_safe && needs_mark(&text), text })
+        let is_safe = is_number(of) || text.is_empty();
+        let looks_hexadecimal = is_binary(of.required()) && hex_digits(&text).is_some();
+        let looks_missing = if text.is_empty() { of.required() != of } else { known_word(&text).is_some() };
+        Ok(Self::Text {
+            needs_mark: looks_hexadecimal || (!is_safe && needs_mark(&text)),
+            needs_quotes: looks_missing || text.starts_with(BYTE_ORDER_MARK),
+            text,
+        })
+    }
+
+    fn is_name_among(&self, names: &[String]) -> bool {
+        matches!(self, Self::Text { text, .. } if names.iter().any(|name| is_same_name(name, text.trim())))
     }
 
     fn is_blank(&self) -> bool {
         match self {
             Self::Missing => true,
-            Self::Text { text, needs_mark } => text.is_empty() && !needs_mark,
+            Self::Text { text, needs_quotes, .. } => text.is_empty() && !needs_quotes,
             Self::Unsigned(_) | Self::Signed(_) => false,
         }
     }
@@ -49,30 +67,45 @@ impl<'r> WrittenCell<'r> {
 pub(super) struct CsvRows {
     is_plain: bool,
     marked_cells: u64,
+    /// Of the columns.
+    names: Vec<String>,
 }
 
 impl CsvRows {
-    pub(super) const fn new(is_plain: bool) -> Self {
-        Self { is_plain, marked_cells: 0 }
+    pub(super) const fn new(names: Vec<String>, is_plain: bool) -> Self {
+        Self { is_plain, marked_cells: 0, names }
+    }
+
+    pub(super) fn append_header(&mut self, line: &mut String) {
+        let names = self.names.clone();
+        self.append_cells(&names.iter().map(|name| WrittenCell::of_name(name)).collect::<Vec<_>>(), line);
     }
 
     /// Appends one row, separated by commas.
     pub(super) fn append_row(&mut self, mut cells: Vec<WrittenCell<'_>>, line: &mut String) {
-        // A blank row would be skipped by a load, so one of its texts gets a mark.
-        if cells.iter().all(WrittenCell::is_blank)
-            && let Some(WrittenCell::Text { needs_mark, .. }) =
-                cells.iter_mut().find(|cell| matches!(cell, WrittenCell::Text { .. }))
+        // Without quotes, a load would take the row for a blank row, or for a second header.
+        if cells.iter().all(WrittenCell::is_blank) || cells.iter().all(|cell| cell.is_name_among(&self.names))
         {
-            *needs_mark = true;
+            for cell in &mut cells {
+                if let WrittenCell::Text { needs_quotes, .. } = cell {
+                    *needs_quotes = true;
+                }
+            }
         }
 
+        self.append_cells(&cells, line);
+    }
+
+    fn append_cells(&mut self, cells: &[WrittenCell<'_>], line: &mut String) {
         for (place, cell) in cells.iter().enumerate() {
             if place > 0 {
                 line.push(',');
             }
             match cell {
                 WrittenCell::Missing => {}
-                WrittenCell::Text { text, needs_mark } => self.append_text(text, *needs_mark, line),
+                WrittenCell::Text { text, needs_mark, needs_quotes } => {
+                    self.append_text(text, *needs_mark, *needs_quotes, line)
+                }
                 WrittenCell::Unsigned(number) => write!(line, "{number}").expect("a string takes any text"),
                 WrittenCell::Signed(number) => write!(line, "{number}").expect("a string takes any text"),
             }
@@ -91,17 +124,16 @@ impl CsvRows {
         })
     }
 
-    /// Cells with the separators of other regions are quoted too. In plain text, only quotes tell text from a missing value.
-    fn append_text(&mut self, text: &str, needs_mark: bool, line: &mut String) {
+    /// Cells with the separators of other regions are quoted too, and so are those with what may look like an escape.
+    fn append_text(&mut self, text: &str, needs_mark: bool, needs_quotes: bool, line: &mut String) {
         let has_mark = needs_mark && !self.is_plain;
         self.marked_cells += u64::from(has_mark);
 
-        let looks_missing = self.is_plain && (text.is_empty() || known_word(text).is_some());
         // Without an early end, the loop compares many bytes at once.
-        let has_separator = text
-            .bytes()
-            .fold(false, |has, byte| has | matches!(byte, b',' | b';' | b'\t' | b'"' | b'\r' | b'\n'));
-        let is_quoted = looks_missing || has_separator;
+        let has_separator = text.bytes().fold(false, |has, byte| {
+            has | matches!(byte, b',' | b';' | b'\t' | b'"' | b'\r' | b'\n' | b'\\')
+        });
+        let is_quoted = needs_quotes || has_separator || (self.is_plain && text.is_empty());
 
         line.extend(is_quoted.then_some('"'));
         line.extend(has_mark.then_some(TEXT_MARK));

@@ -2,7 +2,8 @@
 
 use std::io::{BufRead, Read as _};
 
-use super::cell::{Cell, CellForm, RowSource, shown};
+use super::cell::{CellForm, Row, RowSource, shown, too_long};
+use crate::files::refusals::Stop;
 
 /// The last line of a table in the output of `pg_dump`.
 const END_MARK: &[u8] = b"\\.";
@@ -10,7 +11,6 @@ const END_MARK: &[u8] = b"\\.";
 pub(super) struct EscapedRows<R> {
     input: R,
     bytes_max: u64,
-    input_bytes: u64,
     read_lines: u64,
     row_line: u64,
     /// Whether the first line ends with a carriage return.
@@ -18,36 +18,31 @@ pub(super) struct EscapedRows<R> {
 }
 
 impl<R: BufRead> EscapedRows<R> {
-    pub(super) const fn new(input: R, bytes_max: u64) -> Self {
-        Self { input, bytes_max, input_bytes: 0, read_lines: 0, row_line: 0, has_crlf: None }
+    pub(super) const fn new(input: R, first_line: u64, bytes_max: u64) -> Self {
+        Self { input, bytes_max, read_lines: first_line - 1, row_line: 0, has_crlf: None }
     }
 
     /// The text up to a line break that has no backslash before it; nothing at the end.
-    fn row_text(&mut self) -> Result<Option<Vec<u8>>, String> {
+    fn row_text(&mut self) -> Result<Option<Vec<u8>>, Stop> {
         let mut text = Vec::new();
         loop {
             let room = self.bytes_max + 1 - text.len() as u64;
-            let read = self.input.by_ref().take(room).read_until(b'\n', &mut text);
-            let read = read.map_err(|error| format!("cannot be read: {error}"))?;
+            let read = self.input.by_ref().take(room).read_until(b'\n', &mut text)?;
             if read == 0 {
                 return Ok(Some(text).filter(|text| !text.is_empty()));
             }
 
-            self.input_bytes += read as u64;
             self.read_lines += 1;
             if read == text.len() {
                 self.row_line = self.read_lines;
             }
             if text.len() as u64 > self.bytes_max {
-                return Err(format!(
-                    "the row is longer than {} bytes, which is more than any record needs",
-                    self.bytes_max
-                ));
+                return Err(Stop::At(self.row_line, format!("the row is {}", too_long(self.bytes_max))));
             }
 
             let backslashes = text.iter().rev().skip(1).take_while(|byte| **byte == b'\\').count();
             if text.pop_if(|byte| *byte == b'\n' && backslashes % 2 == 0).is_some() {
-                return self.without_return(text).map(Some);
+                return self.without_return(text).map(Some).map_err(|why| Stop::At(self.row_line, why));
             }
         }
     }
@@ -66,54 +61,53 @@ impl<R: BufRead> EscapedRows<R> {
     }
 }
 
-impl<R: BufRead + Send> RowSource for EscapedRows<R> {
-    fn row(&mut self) -> Result<Option<Vec<Cell>>, String> {
+impl<R: BufRead> RowSource for EscapedRows<R> {
+    fn read(&mut self, row: &mut Row, _is_spaced: bool) -> Result<bool, Stop> {
         while let Some(text) = self.row_text()? {
             if text != END_MARK {
-                return cells_of(&text).map(Some);
+                row.clear();
+                row.line = self.row_line;
+                return split_into(row, &text).map(|()| true);
             }
         }
-        Ok(None)
-    }
-
-    fn line(&self) -> u64 {
-        self.row_line
-    }
-
-    fn input_bytes(&self) -> u64 {
-        self.input_bytes
+        Ok(false)
     }
 }
 
-fn cells_of(row: &[u8]) -> Result<Vec<Cell>, String> {
+fn split_into(row: &mut Row, text: &[u8]) -> Result<(), Stop> {
     let mut is_escaped = false;
-    let texts = row.split(|byte| {
+    let cells = text.split(|byte| {
         let is_separator = *byte == b'\t' && !is_escaped;
         is_escaped = *byte == b'\\' && !is_escaped;
         is_separator
     });
 
-    let cells = texts.zip(1..).map(|(text, column): (_, u64)| {
-        unescaped(text).ok_or_else(|| {
-            let cell = shown(&String::from_utf8_lossy(text));
-            format!("column {column} has {cell}, in which a backslash begins no escape; --escaped-tsv needs \\\\ for a backslash")
-        })
-    });
-    cells.collect()
+    for cell in cells {
+        let Some(form) = unescape(cell, &mut row.content) else {
+            let why = format!(
+                "column {} has {}, in which a backslash begins no escape; --escaped-tsv needs \\\\ for a backslash",
+                row.len() + 1,
+                shown(&String::from_utf8_lossy(cell))
+            );
+            return Err(Stop::At(row.line, why));
+        };
+        row.end_cell(form)?;
+    }
+    Ok(())
 }
 
-/// `None` for an escape that neither database writes. Dropping the backslash would damage text such as `C:\Users`.
-pub(super) fn unescaped(text: &[u8]) -> Option<Cell> {
-    if text == b"\\N" {
-        return Some(Cell { content: Vec::new(), form: CellForm::Null });
+/// Appends the content of a cell. `None` for an escape that neither database writes: dropping the backslash would damage text
+/// such as `C:\Users`.
+pub(super) fn unescape(cell: &[u8], content: &mut Vec<u8>) -> Option<CellForm> {
+    if cell == b"\\N" {
+        return Some(CellForm::Null);
     }
 
-    let mut content = Vec::with_capacity(text.len());
-    let mut bytes = text.iter().copied();
+    let mut bytes = cell.iter().copied();
     while let Some(byte) = bytes.next() {
         content.push(if byte == b'\\' { byte_of_escape(bytes.next()?)? } else { byte });
     }
-    Some(Cell { content, form: CellForm::Escaped })
+    Some(CellForm::Escaped)
 }
 
 const fn byte_of_escape(letter: u8) -> Option<u8> {

@@ -3,9 +3,15 @@
 use serde_json::{Value as Json, json};
 use tabularaft::schema::__private::LogicalType;
 
-/// The JSON form of a value. `None` if only the Rust type knows a value, as for some tagged enums.
+/// A larger example would not help, and that of nested arrays would fill the memory.
+const EXAMPLE_PARTS_MAX: usize = 64;
+
+/// The JSON form of a value. `None` if the value is large, or if only the Rust type knows a value, as for some tagged enums.
 pub(super) fn example(of: &LogicalType) -> Option<Json> {
     let of = of.required();
+    if parts(of) > EXAMPLE_PARTS_MAX {
+        return None;
+    }
     match of {
         LogicalType::List(item) | LogicalType::Set(item) => Some(json!([example(item)?])),
         LogicalType::Array(item, length) => Some(vec![example(item)?; *length].into()),
@@ -29,6 +35,21 @@ pub(super) fn example(of: &LogicalType) -> Option<Json> {
             let value = typical_text(of).map_or_else(|| of.zero(), |text| of.parse_text(text));
             of.to_json(&value.ok()?).ok().filter(|json| !json.is_null())
         }
+    }
+}
+
+fn parts(of: &LogicalType) -> usize {
+    match of.required() {
+        LogicalType::Array(item, length) => parts(item).saturating_mul(*length).max(*length),
+        LogicalType::ByteArray(length) => *length,
+        LogicalType::List(item) | LogicalType::Set(item) => parts(item),
+        LogicalType::Map(key, item) => parts(key).saturating_add(parts(item)),
+        LogicalType::Tuple(items) => items.iter().map(parts).fold(0, usize::saturating_add),
+        LogicalType::Struct(fields) => {
+            fields.iter().map(|field| parts(&field.of)).fold(0, usize::saturating_add)
+        }
+        LogicalType::Enum(variants) => variants.first().map_or(1, |variant| parts(&variant.of)),
+        _ => 1,
     }
 }
 

@@ -10,16 +10,16 @@ pub(super) const ESCAPED_TSV: &str =
 pub(super) const DOUBLED_QUOTES: &str =
     "a cell with a quote needs quotes around it, and its own quote twice, as in \"12\"\" pipe\"";
 pub(super) const HEADER: &str = "psql writes that row with the option `header`, and sqlite3 with -header";
-pub(super) const BARS: &str =
-    "if `|` separates the cells, export with `psql --csv` or `sqlite3 -csv -header`";
+const BARS: &str = "if `|` separates the cells, export with `psql --csv` or `sqlite3 -csv -header`";
 pub(super) const INDEX_COLUMN: &str = "give --skip-column '' to leave the column out";
-pub(super) const ORIENT: &str = "pandas writes one object for each record with to_json(orient=\"records\"), and rounds \
+const ORIENT: &str = "pandas writes one object for each record with to_json(orient=\"records\"), and rounds \
      floats less with double_precision=15";
 pub(super) const PSQL_JSON: &str = "from PostgreSQL, export JSON with `psql -At -c 'select row_to_json(TABLE.*) from TABLE'`, \
      and not with \\copy";
 pub(super) const REQUIRED: &str = "only a field that is optional or has a default may lack its value";
 
-pub(super) const BYTES: &str = "export bytes as base64, or as \\x with hexadecimal digits";
+const NO_COMMENTS: &str = "neither CSV nor JSON has comments, so delete the line";
+const BYTES: &str = "export bytes as base64, or as \\x with hexadecimal digits";
 pub(super) const ESCAPED_BYTES: &str = r"in SQL, select `concat('\\x', hex(COLUMN)) as COLUMN`";
 const PYTHON_BYTES: &str = r"Python prints bytes like this, so export `'\\x' + value.hex()` instead";
 
@@ -50,6 +50,8 @@ pub(super) fn for_json_line(line: &str) -> Option<&'static str> {
         _ if [r#"{"columns":"#, r#"{"schema":"#, r#"{"0":"#].iter().any(|start| line.starts_with(start)) => {
             Some(ORIENT)
         }
+        _ if line.starts_with('#') || line.starts_with("//") => Some(NO_COMMENTS),
+        _ if line.starts_with("```") => Some("delete the lines with ```"),
         _ if line.starts_with('[') => Some("write one object for each record"),
         _ if is_json() => None,
         _ if has_doubled_backslashes || (!is_object && line.contains("json")) => Some(PSQL_JSON),

@@ -9,8 +9,7 @@ use super::tests::{layout, read_with};
 use super::*;
 
 fn read(fields: &str, file: &str, options: ReadOptions) -> Result<(Vec<Value>, String), String> {
-    let (records, report) = read_with(&layout(fields), file.as_bytes(), options).map_err(|(_, why)| why)?;
-    Ok((records, [report.notes, report.warnings].concat().join("\n")))
+    read_with(&layout(fields), file.as_bytes(), options)
 }
 
 fn value(of: &str, file: &str) -> Result<Value, String> {
@@ -29,6 +28,7 @@ fn a_cell_with_one_value_loads() {
         ("i64?", "31.0|31.|+31.00|3.1e1|310e-1", json!(31)),
         ("u8", "0.0|-0.0|0.000", json!(0)),
         ("i64", "-9007199254740991.0", json!(-9_007_199_254_740_991_i64)),
+        ("f32", "12345679000|1.2345679e10", json!(1.234_567_9e10)),
         ("f64", ".5|+0.5|00.5|5.E-1", json!(0.5)),
         (
             "timestamp",
@@ -51,10 +51,10 @@ fn a_cell_in_doubt_is_quoted_with_its_column_and_the_way_out() {
         ("u8", "256.0|-1.0", "expected u8"),
         ("i64", "1.000|-31.000|'-1.000", "--decimal-mark"),
         ("i64", "9007199254740992.0|1.23457E+11", "rounded"),
-        ("i64?", r"\N", r"--missing '\N'"),
         ("i64", "1 23|12 3456|1234 567|0 123|1  234", "expected i64"),
         ("f64", "0.123 456|1 234.567 8", "expected f64"),
         ("bool", "2|-1", "expected bool"),
+        ("f32", "16777217", "exactly"),
         (
             "timestamp",
             "2026-03-01 12:00:00|2026-03-01|01-03-26 12:00:00+00|2026-03-01 12:00:00 CST|2026-03-01 12:00 UTC+1",
@@ -99,49 +99,45 @@ fn a_refused_export_names_the_flag_or_the_option() {
         (r#"{"columns":["k","v"]}"#, "orient"),
         (" row_to_json\n---\n", "-At"),
         (r#"{"k":1,"v":"\\"a"}"#, "-At"),
-        ("PK\x03\x04\x14", "Save As"),
+        ("PK\x03\x04\x14\0", "workbook"),
     ] {
         let why = value("string", file).unwrap_err();
         assert!(why.contains(way_out), "{why}");
     }
-    assert!(read("v:bytes", "v\nabcd\n", escaped()).unwrap_err().contains("hex(COLUMN)"));
+    assert!(read("v:bytes", "v\nwxyz\n", escaped()).unwrap_err().contains("hex(COLUMN)"));
     assert!(value("i64?", "k\tv\n1\t\\N\n").unwrap_err().contains("--escaped-tsv"));
     assert!(read("v:string", "v\nC:\\Users\n", escaped()).unwrap_err().contains("backslash"));
 }
 
 #[test]
-fn valid_csv_that_may_be_meant_otherwise_is_reported() {
-    for (file, report) in [
+fn only_cells_that_span_lines_and_lost_apostrophes_get_a_note() {
+    for (file, note) in [
         ("k,v\na,\"b\nc,12\"\n", "1 cell spans lines, first in line 2"),
-        ("k\tv\na\t\\N\nb\t\"c\"\n", "2 cells have kept their backslashes or lost their quotes"),
-        (
-            "k,v\na,\\N\n",
-            "1 cell with \\N was loaded as text, first in line 2; if such a cell is a missing value, give --missing",
-        ),
         ("k,v\n'+41,'\nb,'tis\n", "2 texts have lost the apostrophes"),
-        ("k,v\na,\"\"\n", "1 cell with \"\" was loaded as a missing value"),
-        ("k,v\n\"\",\n", "1 row of blank cells was skipped"),
-        ("k, v\na, b\n", "1 text has kept the space"),
         ("\"k\"\t\"v\"\n\"a\" \t\"\"\n\n", ""),
+        ("Title\nk, v\na, \"\"\n,\n", ""),
     ] {
-        let (_, said) = read("k:string v:string?", file, ReadOptions::default()).unwrap();
-        assert!(said.starts_with(report) && said.is_empty() == report.is_empty(), "{said}");
+        let (_, said) =
+            read("k:string v:string?", &file.replace("Title", "A,B,C"), ReadOptions::default()).unwrap();
+        assert!(said.starts_with(note) && said.is_empty() == note.is_empty(), "{said}");
     }
 }
 
 #[test]
-fn a_skipped_name_matches_as_a_header_does_or_gets_a_warning() {
-    for (name, file, card, warns) in [
-        ("card_number", "Id,Card Number\n1,0\n", None, false),
-        ("card_number", r#"{"id":1,"card_number":"0"}"#, None, false),
-        ("Card-Number", r#"{"id":1,"card_number":"0"}"#, Some("0"), true),
-        ("remark", r#"{"id":1,"card_number":"0","Remark":7}"#, Some("0"), false),
-        ("Card Number", "id,Card Number,card_number\n1,0,7\n", Some("7"), true),
-        ("card_numbr", "id,card_number\n1,0\n", Some("0"), true),
+fn a_skipped_name_matches_as_a_header_does_or_is_refused() {
+    for (name, file, card) in [
+        ("card_number", "Id,Card Number\n1,0\n", Some(json!(null))),
+        ("card_number", r#"{"id":1,"card_number":"0"}"#, Some(json!(null))),
+        ("Card-Number", r#"{"id":1,"card_number":"0"}"#, None),
+        ("remark", r#"{"id":1,"card_number":"0"} {"id":2,"Remark":7}"#, Some(json!("0"))),
+        ("Card Number", "id,Card Number,card_number\n1,0,7\n", Some(json!("7"))),
+        ("card_numbr", "id,card_number\n1,0\n", None),
     ] {
         let options = ReadOptions { skipped: vec![name.to_owned()], ..ReadOptions::default() };
-        let (records, said) = read("id:u8 card_number:string?", file, options).unwrap();
-        assert_eq!((&records[0]["card_number"], !said.is_empty()), (&json!(card), warns), "{name}");
+        match read("id:u8 card_number:string?", file, options) {
+            Ok((records, _)) => assert_eq!(Some(&records[0]["card_number"]), card.as_ref(), "{name}"),
+            Err(why) => assert!(card.is_none() && why.contains("matches no column"), "{why}"),
+        }
     }
 }
 
@@ -152,17 +148,17 @@ fn a_skipped_member_never_takes_a_field_of_another_name_in_any_order_of_the_line
     let layout = Layout::new(1, vec![status]).into();
     let statuses = |skipped: &str, lines: [&str; 2]| {
         let options = ReadOptions { skipped: vec![skipped.to_owned()], ..ReadOptions::default() };
-        let (records, report) = read_with(&layout, lines.join("\n").as_bytes(), options).unwrap();
-        (records.iter().map(|record| record["status"].clone()).collect::<Value>(), report.warnings.len())
+        let (records, _) = read_with(&layout, lines.join("\n").as_bytes(), options).unwrap();
+        records.iter().map(|record| record["status"].clone()).collect::<Value>()
     };
 
     let own = r#"{"status":"open"}"#;
     for foreign in ["Status", "STATUS", " status", "state"] {
         let both = json!({"status": "open", foreign: 2}).to_string();
-        assert_eq!(statuses(foreign, [own, &both]), (json!(["open", "open"]), 0), "{foreign}");
-        assert_eq!(statuses(foreign, [&both, own]), (json!(["open", "open"]), 0), "{foreign}");
+        assert_eq!(statuses(foreign, [own, &both]), json!(["open", "open"]), "{foreign}");
+        assert_eq!(statuses(foreign, [&both, own]), json!(["open", "open"]), "{foreign}");
     }
-    assert_eq!(statuses("status", [own, r#"{"state":"open"}"#]).0, json!([null, null]));
+    assert_eq!(statuses("status", [own, r#"{"state":"open"}"#]), json!([null, null]));
 }
 
 #[test]
@@ -208,7 +204,7 @@ proptest! {
         let file = format!("k{separator}v\n{}", rows.concat());
         match read("k:u8 v:string", &file, ReadOptions::default()) {
             Ok((records, said)) => prop_assert_eq!(records.len() < texts.len(), said.contains("span")),
-            Err(why) => prop_assert!(why.contains("quote"), "{}", why),
+            Err(why) => prop_assert!(why.contains("quote") || why.contains("--escaped-tsv"), "{}", why),
         }
     }
 }

@@ -9,60 +9,65 @@ use super::*;
 /// Each separator, with whether the file is escaped.
 const DIALECTS: [(char, bool); 4] = [(',', false), (';', false), ('\t', false), ('\t', true)];
 
-/// The values of the cells, and the warnings.
+/// The values of the cells.
 fn read(
     of: &str,
     cells: &[&str],
     (separator, escaped_tsv): (char, bool),
     words: &[&str],
-) -> Result<(Vec<Value>, Vec<String>), String> {
+) -> Result<Vec<Value>, String> {
     let rows: Vec<_> = cells.iter().map(|cell| format!("1{separator}{cell}\n")).collect();
     let file = format!("k{separator}v\n{}", rows.concat());
     let missing_words = words.iter().map(|word| (*word).to_owned()).collect();
     let options = ReadOptions { escaped_tsv, missing_words, ..ReadOptions::default() };
 
-    let (records, report) =
-        read_with(&layout(&format!("k:u8 v:{of}")), file.as_bytes(), options).map_err(|(_, why)| why)?;
-    Ok((records.iter().map(|record| record["v"].clone()).collect(), report.warnings))
+    let (records, _) = read_with(&layout(&format!("k:u8 v:{of}")), file.as_bytes(), options)?;
+    Ok(records.iter().map(|record| record["v"].clone()).collect())
 }
 
 #[test]
-fn each_word_is_reported_with_the_flag_that_makes_it_a_missing_value() {
+fn each_word_is_refused_with_the_flag_that_makes_it_a_missing_value() {
     for word in MISSING_WORDS.into_iter().filter(|word| *word != ESCAPED_NULL) {
         for dialect in DIALECTS {
             for of in ["string?", "bytes?", "json?", "i64?", "f64?", "bool?", "timestamp?", "list<u8>?"] {
-                let said = match read(of, &[word], dialect, &[]) {
-                    Ok((values, _)) if values == [Value::Null] => continue,
-                    Ok((_, warnings)) => warnings.concat(),
-                    Err(why) => why,
-                };
-                assert!(said.replace('\'', "").ends_with(&format!("give --missing {word}")), "{of}: {said}");
-                assert_eq!(
-                    read(of, &[word], dialect, &[word]),
-                    Ok((vec![Value::Null], vec![])),
-                    "{of} {word}"
-                );
+                match read(of, &[word], dialect, &[]) {
+                    Ok(values) if (of, word) == ("json?", "null") => assert_eq!(values, [Value::Null]),
+                    Ok(values) => {
+                        assert!(dialect.1 && word != "NULL" && values == [json!(word)], "{of} {word}")
+                    }
+                    Err(why) => assert!(
+                        why.replace('\'', "").contains(&format!("give --missing {word}")),
+                        "{of}: {why}"
+                    ),
+                }
+                assert_eq!(read(of, &[word], dialect, &[word]), Ok(vec![Value::Null]), "{of} {word}");
             }
         }
     }
 }
 
 #[test]
-fn a_file_gets_one_warning_for_all_words_that_the_flag_does_not_name() {
+fn one_refusal_names_all_words_of_a_file_and_the_flag_then_says_which_are_missing() {
     let cells = ["a", "NULL", "NA", "\\N", "NULL", "-999"];
-    let (values, warnings) = read("string?", &cells, DIALECTS[0], &["NA", "-999"]).unwrap();
-    assert_eq!(Value::from(values), json!(["a", "NULL", null, "\\N", "NULL", null]));
     assert_eq!(
-        warnings,
-        [
-            "3 cells with NULL or \\N were loaded as text, first in line 3; if such a cell is a missing value, give \
-          --missing NULL --missing '\\N'"
-        ]
+        read("string?", &cells, DIALECTS[0], &[]).unwrap_err(),
+        "line 3 (and 3 more): a cell has NULL or NA or \\N; if that stands for a missing value, give --missing NULL --missing NA \
+         --missing '\\N'; if it is text, give --missing ''"
     );
+
+    let values = read("string?", &cells, DIALECTS[0], &["NULL", "-999"]).unwrap();
+    assert_eq!(Value::from(values), json!(["a", null, "NA", "\\N", null, null]));
+    assert_eq!(Value::from(read("string?", &cells, DIALECTS[0], &[""]).unwrap()), json!(cells));
 }
 
 #[test]
-fn a_word_that_is_meant_as_a_value_stays_without_a_warning() {
+fn escaped_text_that_has_its_own_null_has_no_other() {
+    assert_eq!(read("string?", &["NULL", "\\N"], DIALECTS[3], &[]).unwrap(), [json!("NULL"), Value::Null]);
+    assert!(read("i64?", &["NULL", "\\N"], DIALECTS[3], &[]).unwrap_err().contains("--missing NULL"));
+}
+
+#[test]
+fn a_word_that_is_meant_as_a_value_stays() {
     for (of, cell, dialect, words, wanted) in [
         ("string?", "\"NULL\"", DIALECTS[0], &[][..], "NULL"),
         ("string?", "\"NULL\"", DIALECTS[0], &["NULL"], "NULL"),
@@ -73,7 +78,7 @@ fn a_word_that_is_meant_as_a_value_stays_without_a_warning() {
         ("string", "NA", DIALECTS[0], &[], "NA"),
         ("enum<None,Some>?", "None", DIALECTS[0], &[], "None"),
     ] {
-        assert_eq!(read(of, &[cell], dialect, words), Ok((vec![json!(wanted)], vec![])), "{cell}");
+        assert_eq!(read(of, &[cell], dialect, words), Ok(vec![json!(wanted)]), "{cell}");
     }
 }
 
@@ -90,13 +95,12 @@ fn a_required_field_refuses_a_missing_value_and_does_not_advise_the_flag() {
 #[test]
 fn the_flag_keeps_empty_text_apart_from_a_missing_value() {
     for (words, wanted) in [
-        (&[][..], json!([null, null, "NA"])),
-        (&["NA"], json!(["", "", null])),
+        (&["NA"][..], json!(["", "", null])),
         (&[""], json!([null, "", "NA"])),
         (&["NA", ""], json!([null, "", null])),
     ] {
-        let (values, _) = read("string?", &["", "\"\"", "NA"], DIALECTS[0], words).unwrap();
+        let values = read("string?", &["", "\"\"", "NA"], DIALECTS[0], words).unwrap();
         assert_eq!(Value::from(values), wanted, "{words:?}");
     }
-    assert_eq!(read("i64?", &["", " NA "], DIALECTS[0], &["NA"]).unwrap().0, [Value::Null, Value::Null]);
+    assert_eq!(read("i64?", &["", " NA "], DIALECTS[0], &["NA"]).unwrap(), [Value::Null, Value::Null]);
 }

@@ -4,8 +4,9 @@ use std::io::BufRead;
 
 use csv_core::{ReadFieldResult, ReaderBuilder};
 
-use super::cell::{Cell, CellForm, RowSource};
+use super::cell::{CellForm, Row, RowSource, shown, too_long};
 use super::export_advice;
+use crate::files::refusals::Stop;
 
 /// The separator for a file with one column: a byte that UTF-8 does not have.
 const NO_SEPARATOR: u8 = 0xff;
@@ -22,7 +23,6 @@ pub(super) struct QuotedRows<R> {
 #[derive(Default)]
 struct Position {
     separator: u8,
-    bytes: u64,
     ended_lines: u64,
     last_byte: u8,
     /// The line in which the last row began.
@@ -32,6 +32,8 @@ struct Position {
     place: PlaceInCell,
     /// The line of the present cell's opening quote.
     quote_line: Option<u64>,
+    /// The blanks after the present cell's closing quote, which the parser takes for content.
+    trailing_blanks: usize,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -65,77 +67,99 @@ impl Position {
                 PlaceInCell::InQuotes
             }
             (PlaceInCell::Start | PlaceInCell::Bare, _) => PlaceInCell::Bare,
-            (_, b' ' | b'\t') => PlaceInCell::BlanksAfterQuotes,
+            (_, b' ' | b'\t') => {
+                self.trailing_blanks += 1;
+                PlaceInCell::BlanksAfterQuotes
+            }
             _ => return Err(StrayQuote(line)),
         };
 
         self.row_bytes += u64::from(self.row_bytes > 0 || !is_line_end);
         self.ended_lines += u64::from(is_line_end && (self.last_byte, byte) != (b'\r', b'\n'));
         self.last_byte = byte;
-        self.bytes += 1;
         Ok(())
     }
 
-    fn bad_quote(&self, column: usize, fault: &str) -> String {
+    fn bad_quote(&self, column: usize, fault: &str) -> Stop {
         let line = self.quote_line.unwrap_or(self.row_line);
         let way_out = match self.separator {
             b'\t' => &format!("{}; otherwise {}", export_advice::ESCAPED_TSV, export_advice::DOUBLED_QUOTES),
             _ => export_advice::DOUBLED_QUOTES,
         };
-        format!("the quote that opens column {column} in line {line} {fault}; {way_out}")
+        Stop::At(
+            self.row_line,
+            format!("the quote that opens column {column} in line {line} {fault}; {way_out}"),
+        )
     }
 }
 
 impl<R: BufRead> QuotedRows<R> {
-    pub(super) fn new(separator: Option<u8>, input: R, bytes_max: u64) -> Self {
+    pub(super) fn new(separator: Option<u8>, input: R, first_line: u64, bytes_max: u64) -> Self {
         let separator = separator.unwrap_or(NO_SEPARATOR);
         let parser = ReaderBuilder::new().delimiter(separator).build();
-        Self { input, parser, bytes_max, position: Position { separator, ..Position::default() } }
+        let position = Position { separator, ended_lines: first_line - 1, ..Position::default() };
+        Self { input, parser, bytes_max, position }
     }
 
-    fn too_long(&self, column: usize) -> String {
-        let fault = format!("longer than {} bytes, which is more than any record needs", self.bytes_max);
+    fn check_length(&self, column: usize) -> Result<(), Stop> {
         match self.position.quote_line {
-            Some(_) => self.position.bad_quote(column, &format!("makes the row {fault}")),
-            None => format!("the row is {fault}"),
+            _ if self.position.row_bytes <= self.bytes_max => Ok(()),
+            Some(_) => {
+                Err(self.position.bad_quote(column, &format!("makes the row {}", too_long(self.bytes_max))))
+            }
+            None => Err(Stop::At(self.position.row_line, format!("the row is {}", too_long(self.bytes_max)))),
         }
     }
-}
 
-impl<R: BufRead + Send> RowSource for QuotedRows<R> {
-    fn row(&mut self) -> Result<Option<Vec<Cell>>, String> {
-        let mut cells = Vec::new();
-        let mut content = Vec::new();
-        let mut piece = [0; 1_024];
-        self.position.row_bytes = 0;
+    /// Takes the spaces at the start of a cell past the parser, so that a quote after them opens the cell.
+    fn read_spaces(&mut self, row: &mut Row) -> Result<bool, Stop> {
+        let start = row.content.len();
+        while self.input.fill_buf()?.starts_with(b" ") {
+            self.input.consume(1);
+            self.position.row_bytes += 1;
+            self.check_length(row.len() + 1)?;
+            row.content.push(b' ');
+        }
 
-        while self.position.row_bytes <= self.bytes_max {
-            let column = cells.len() + 1;
-            let input = self.input.fill_buf().map_err(|error| format!("cannot be read: {error}"))?;
+        let has_spaces = row.content.len() > start;
+        if self.input.fill_buf()?.starts_with(b"\"") {
+            row.content.truncate(start);
+        }
+        Ok(has_spaces)
+    }
+
+    /// Returns whether the cell ends its row; `None` at the end of the file.
+    fn read_cell(&mut self, row: &mut Row, follows_space: bool) -> Result<Option<bool>, Stop> {
+        let column = row.len() + 1;
+        let mut piece = [0; 128];
+        loop {
+            let input = self.input.fill_buf()?;
             let is_at_end = input.is_empty();
             // At the end a line break completes the last row, unless a quote is open.
             let (result, read, written) =
                 self.parser.read_field(if is_at_end { b"\n" } else { input }, &mut piece);
-            content.extend(piece.iter().take(written));
+            row.content.extend_from_slice(piece.get(..written).unwrap_or_default());
 
             if let Err(StrayQuote(line)) =
                 input.iter().take(read).try_for_each(|byte| self.position.advance(*byte))
             {
-                let cell = Cell { content, form: CellForm::Quoted }.shown();
+                let cell =
+                    shown(&String::from_utf8_lossy(row.content.get(row.cell_start()..).unwrap_or_default()));
                 let fault = format!("closes in line {line}, in the middle of the cell {cell}");
                 return Err(self.position.bad_quote(column, &fault));
             }
-            if !is_at_end {
-                self.input.consume(read);
-            }
+            self.input.consume(if is_at_end { 0 } else { read });
+            self.check_length(column)?;
 
             match result {
                 ReadFieldResult::Field { record_end } => {
-                    let form = self.position.quote_line.take().map_or(CellForm::Bare, |_| CellForm::Quoted);
-                    cells.push(Cell { content: std::mem::take(&mut content), form });
-                    if record_end {
-                        return Ok(Some(cells));
-                    }
+                    let Position { row_line, quote_line, trailing_blanks, .. } = &mut self.position;
+                    row.line = *row_line;
+                    row.content.truncate(row.content.len() - std::mem::take(trailing_blanks));
+                    row.end_cell(
+                        quote_line.take().map_or(CellForm::Bare, |_| CellForm::Quoted { follows_space }),
+                    )?;
+                    return Ok(Some(record_end));
                 }
                 _ if is_at_end && written > 0 => {
                     return Err(self.position.bad_quote(column, "is never closed"));
@@ -144,14 +168,19 @@ impl<R: BufRead + Send> RowSource for QuotedRows<R> {
                 _ => {}
             }
         }
-        Err(self.too_long(cells.len() + 1))
     }
+}
 
-    fn line(&self) -> u64 {
-        self.position.row_line
-    }
-
-    fn input_bytes(&self) -> u64 {
-        self.position.bytes
+impl<R: BufRead> RowSource for QuotedRows<R> {
+    fn read(&mut self, row: &mut Row, is_spaced: bool) -> Result<bool, Stop> {
+        row.clear();
+        self.position.row_bytes = 0;
+        loop {
+            let follows_space = is_spaced && row.len() > 0 && self.read_spaces(row)?;
+            match self.read_cell(row, follows_space)? {
+                Some(false) => {}
+                ends_row => return Ok(ends_row.is_some()),
+            }
+        }
     }
 }

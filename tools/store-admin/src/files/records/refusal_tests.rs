@@ -16,7 +16,7 @@ const TYPES: &str = "bool u8 i64 u128 nonzero-i8 f32 f64 char string node-name t
 const PROGRAMS: [&str; 7] = ["psql", "PostgreSQL", "MySQL", "sqlite", "pandas", "Python", "mongo"];
 
 fn refusal(layout: &Arc<Layout>, file: &str, options: &ReadOptions) -> Option<String> {
-    read_with(layout, file.as_bytes(), options.clone()).err().map(|(_, why)| why)
+    read_with(layout, file.as_bytes(), options.clone()).err()
 }
 
 /// Each type as a required and as an optional field `v`, and a tagged enum.
@@ -78,7 +78,7 @@ fn a_refusal_names_a_program_only_if_the_value_shows_that_program() {
         ("list<string>", "k;v\n1;{'a', 'b'}\n", None, "text"),
         ("u8", r#"{"k":1,"v":"C:\\"}"#, None, "`42`"),
         ("u8", "[[1,2]]", None, "one object"),
-        ("u8", "k\tv\n1\t\"a\"\n", None, "--escaped-tsv"),
+        ("u8", "k\tv\n1\t\"a;b\"\n", None, "--escaped-tsv"),
         ("timestamp", "k,v\n1,2026-03-01 12:00:00\n", None, "concat(COLUMN, 'Z')"),
         ("timestamp", "k,v\n1,01.03.2026 12:00\n", None, "the year first"),
         ("timestamp", "k,v\n1,1772366400\n", None, "unit"),
@@ -90,4 +90,11 @@ fn a_refusal_names_a_program_only_if_the_value_shows_that_program() {
         assert_eq!(PROGRAMS.into_iter().find(|name| why.contains(name)), program, "{why}");
         assert!(why.contains(advice), "{why}");
     }
+}
+
+#[test]
+fn a_large_type_gets_no_example() {
+    let layout = layout("k:u8 v:array<array<array<u16,256>,256>,256>");
+    let why = refusal(&layout, "k,v\n1,3\n", &ReadOptions::default()).unwrap();
+    assert!(why.contains("column 2") && !why.contains("a value that loads"), "{why}");
 }

@@ -3,10 +3,13 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use tabularaft::schema::__private::Named;
-use tabularaft::schema::Layout;
+use tabularaft::schema::{FieldType, Layout, TableDef, TableKind};
 
 use super::*;
 use crate::files::output_file::OutputFile;
+use crate::files::text_file::TextInput;
+
+const TRICKY_TEXT: &str = "null|NA|\\\\N|[kK]ey|note|key,note,blob|[ '=an,;\"\t\r\n\\\\\u{feff}\\]]{0,3}";
 
 pub(super) fn layout(fields: &str) -> Arc<Layout> {
     let field =
@@ -14,24 +17,39 @@ pub(super) fn layout(fields: &str) -> Arc<Layout> {
     Arc::new(Layout::new(1, fields.split(' ').map(field).collect()))
 }
 
-fn read(layout: &Arc<Layout>, input: &[u8]) -> Result<Vec<Value>, (u64, String)> {
+fn read(layout: &Arc<Layout>, input: &[u8]) -> Result<Vec<Value>, String> {
     read_with(layout, input, ReadOptions::default()).map(|(records, _)| records)
 }
 
+/// As [`read_into`], for a bag.
 pub(super) fn read_with(
     layout: &Arc<Layout>,
     input: &[u8],
     options: ReadOptions,
-) -> Result<(Vec<Value>, FileReport), (u64, String)> {
-    // A small buffer, so that cells and line ends lie across its borders.
-    let input = std::io::BufReader::with_capacity(3, input);
-    let mut batches = Batches::open(input, None, RecordReader::of(Arc::clone(layout), 1_000).with(options))
-        .map_err(|error| (0, error.to_string()))?;
+) -> Result<(Vec<Value>, String), String> {
+    read_into(TableKind::Bag, layout, input, options)
+}
+
+/// The records and the notes, or the refusals, in a line each. The first field is the key of a set.
+pub(super) fn read_into(
+    kind: TableKind,
+    layout: &Arc<Layout>,
+    input: &[u8],
+    options: ReadOptions,
+) -> Result<(Vec<Value>, String), String> {
+    let mut def =
+        TableDef::builder("t").unwrap().kind(kind).field("k", FieldType::U64).key("k").build().unwrap();
+    def.shape = layout.shape(1);
+    def.key = Vec::from_iter((kind != TableKind::Bag).then(|| layout.fields()[0].name.clone()));
+
+    let text = TextInput::of(std::io::Cursor::new(input.to_vec()), None).text;
+    let reader = RecordReader::new(Arc::clone(layout), 1_000, options)?;
+    let mut file = CheckedFile::read(text, reader, def).map_err(|refusals| refusals.messages().join("\n"))?;
     let mut records = Vec::new();
-    while let Some(batch) = batches.next().map_err(|bad| (bad.line, bad.why))? {
+    while let Some(batch) = file.batches.next().unwrap() {
         records.extend(batch.records.iter().map(|record| layout.to_json(record).unwrap()));
     }
-    Ok((records, batches.report()))
+    Ok((records, file.notes.join("\n")))
 }
 
 fn written(layout: &Arc<Layout>, format: Format, records: &[Value]) -> String {
@@ -87,9 +105,19 @@ fn a_file_as_people_save_it_reads_like_a_clean_one() {
         "\nzip\tsize\tok\tnote\n007\t1.5\ttrue\t\"a,\"\"b\"\";\"\n8\t-2\tfalse\t\n",
         &format!("\u{feff} {:#}\r\n", json!(clean)),
         &json!(clean).to_string(),
+        &format!("{:#}\n{:#}\n", clean[0], clean[1]),
+        &format!("{}\r\n\u{feff}{}", json!([clean[0]]), json!([clean[1]])),
+        "Stock, on \"1 March\"\n# by Ann\nzip,size\n\n;;\nzip;size;ok;note\n007;1.5;true;\"a,\"\"b\"\";\"\n8;-2;false;\n",
+        "[Draft]\nzip , size, ok,  note\n007 , 1.5, true,  \"a,\"\"b\"\";\" \n8   , -2, false, \n",
+        "zip,size,ok,note\n007,1.5,true,\"a,\"\"b\"\";\"\n\u{feff}\"Note\",ok,size,zip\n,false,-2,8\n",
     ];
     for file in files {
-        assert_eq!(read(&layout, file.as_bytes()).unwrap(), clean, "{file}");
+        assert_eq!(read(&layout, file.as_bytes()).as_deref(), Ok(&clean[..]), "{file}");
+        for bytes_of in [u16::to_le_bytes, u16::to_be_bytes] {
+            let marked = format!("\u{feff}{}", file.trim_start_matches('\u{feff}'));
+            let saved: Vec<u8> = marked.encode_utf16().flat_map(bytes_of).collect();
+            assert_eq!(read(&layout, &saved).unwrap(), clean, "{file}");
+        }
     }
     for empty in ["[]", "[ ]\n", "zip,size\n", ""] {
         assert_eq!(read(&layout, empty.as_bytes()).unwrap(), [] as [Value; 0]);
@@ -97,38 +125,59 @@ fn a_file_as_people_save_it_reads_like_a_clean_one() {
 }
 
 #[test]
-fn a_header_may_have_spaces_and_text_keeps_its_own_and_a_comment_is_named() {
-    let layout = layout("id:u8 first_name:string");
-    assert_eq!(read(&layout, b"Id, First Name\n1, tea\n").unwrap(), [json!({"id": 1, "first_name": " tea"})]);
-    for comment in ["# export", "# export, today"] {
-        let (line, why) = read(&layout, format!("{comment}\nid,first_name\n").as_bytes()).unwrap_err();
-        assert!(line == 1 && why.contains("comments"), "{why}");
-    }
+fn only_a_column_whose_name_has_a_space_loses_its_spaces() {
+    let layout = layout("id:u8 a:string b:string");
+    let records = read(&layout, b"Id, A,B\n1, tea , milk\n2, \" tea\",\n").unwrap();
+    assert_eq!(
+        records,
+        [json!({"id": 1, "a": "tea ", "b": " milk"}), json!({"id": 2, "a": " tea", "b": ""})]
+    );
 }
 
 #[test]
 fn a_bad_file_is_refused_with_its_line_and_cause() {
     let layout = layout("id:u8 name:string");
     let endless = [b"id,name\n1,\"".as_slice(), &[b'x'; 100_000]].concat();
-    let cases: [(&[u8], u64, &str); 13] = [
-        (b"id,name\r\n1,\"a\r\nb\"\r\n\r\n256,c\r\n", 5, "field `id`"),
-        (b"id,name\n1,\"a\n2,b\n", 2, "never closed"),
-        (b"id,name\n1,a,b\n", 2, "column 3 has no name"),
-        (b"id,name\n1\n", 2, "has 1 cells"),
-        (b"id,name\n,a\n", 2, "`id` is missing"),
-        (b"1,a\n", 1, "the first row of a CSV file names the fields"),
-        (b"id,ID\n", 1, "occurs twice"),
-        (b"id,name\n1,M\xfcller\n", 2, "CSV UTF-8"),
-        (b"\xff\xfei\0d\0,\0", 0, "UTF-16"),
-        (&endless, 2, "longer than"),
-        (br#"[{"id":1,"name":"]"},{"id":2"#, 2, "cut short"),
-        (br#"[{"id":1,"name":"a"},7]"#, 2, "object"),
-        (br#"[{"id":1,"name":"a"}] []"#, 1, "more text follows"),
+    let commas = [b"id,name\n1".as_slice(), &[b','; 70_000]].concat();
+    let large = format!(r#"{{"id":1,"name":"{}"}}"#, "x".repeat(1_000));
+    let cases: [(&[u8], &str, &str); 22] = [
+        (b"id,name\r\n1,\"a\r\nb\"\r\n\r\n256,c\r\n", "line 5", "field `id`"),
+        (b"Title\r\n\r\nid,name\r\n256,c\r\n", "line 4", "field `id`"),
+        (b"id,name\n1,\"a\n2,b\n", "line 2", "never closed"),
+        (b"id,name\n1,a,b\n", "line 2", "column 3 has no name"),
+        (b"id,name\n1\n", "line 2", "has 1 cells"),
+        (b"id,name\n,a\n", "line 2", "`id` is missing"),
+        (b"1,a\n", "line 1", "CSV needs a header"),
+        (b"// today\n{\"id\":1}", "line 1", "comments"),
+        (b"id,ID\n", "line 1", "occurs twice"),
+        (b"id,name\n1,M\xfcller\n", "line 2", "--encoding windows-1252"),
+        (b"[\n{\"id\":1,\"name\":\"M\xfcller\"}]", "line 2", "--encoding windows-1252"),
+        (b"i\0d\0,\0", "line 1", "--encoding windows-1252"),
+        (b"\x1f\x8b\x08\0", "line 1", "compressed"),
+        (&endless, "line 2", "longer than"),
+        (&commas, "line 2", "more than 65536 cells"),
+        (large.as_bytes(), "line 1", "the limit is 1000"),
+        (br#"[{"id":1,"name":"]"},{"id":2"#, "item 2", "cut short"),
+        (br#"[{"id":1,"name":"]"},"#, "item 2", "cut short"),
+        (br#"[{"id":1,"name":"a"},7]"#, "item 2", "object"),
+        (b"\n{\"id\":1,\n\"name\": x}", "line 2", "column 9 of line 3"),
+        (br#"{"id":1,"name":"a","id":2}"#, "line 1", "twice"),
+        (br#"{"id":1,"name":"a","colour":2}"#, "line 1", "colour"),
     ];
-    for (file, line, cause) in cases {
-        let refused = read(&layout, file).unwrap_err();
-        assert!(refused.0 == line && refused.1.contains(cause), "{cause}: {refused:?}");
+    for (file, place, cause) in cases {
+        let why = read(&layout, file).unwrap_err();
+        assert!(why.starts_with(place) && why.contains(cause) && why.lines().count() == 1, "{cause}: {why}");
     }
+}
+
+#[test]
+fn cells_and_line_ends_may_lie_across_the_reads_of_a_long_file() {
+    let layout = layout("id:u32 note:string");
+    let rows: String = (0..30_000).map(|id| format!("{id}, \"{}\"\"\" \r\n", "é".repeat(id % 7))).collect();
+    let records = read(&layout, format!("id, note\r\n{rows}").as_bytes()).unwrap();
+    assert!(
+        records.into_iter().eq((0..30_000).map(|id| json!({"id": id, "note": "é".repeat(id % 7) + "\""})))
+    );
 }
 
 #[test]
@@ -168,13 +217,24 @@ proptest! {
     }
 
     #[test]
-    fn what_is_written_reads_back_in_every_format(texts in prop::collection::vec(("[ '=a,;\"\t\r\n\\]]{0,3}", prop::option::of("null|[ '=a\"]{0,3}")), 0..4)) {
-        let both: Vec<Value> = texts.iter().map(|(key, note)| json!({"key": key, "note": note})).collect();
-        let keys: Vec<Value> = texts.iter().map(|(key, _)| json!({"key": key})).collect();
-        for (layout, records) in [(layout("key:string note:string?"), both), (layout("key:string"), keys)] {
-            for format in [Format::Csv, Format::Json, Format::Ndjson] {
-                prop_assert_eq!(&read(&layout, written(&layout, format, &records).as_bytes()).unwrap(), &records);
-            }
+    fn each_dump_loads_without_a_flag(
+        rows in prop::collection::vec(
+            (TRICKY_TEXT, prop::option::of(TRICKY_TEXT), prop::option::of("|AAAA|0xCAFE12|deadbeef|NULL|\\+/8=|AP8=")),
+            0..4,
+        ),
+        columns in 1_usize..=3,
+    ) {
+        let fields = ["key:string", "note:string?", "blob:bytes?"];
+        let layout = layout(&fields[..columns].join(" "));
+        let record = |(key, note, blob): &(String, Option<String>, Option<String>)| {
+            let members = [("key", json!(key)), ("note", json!(note)), ("blob", json!(blob))];
+            members.into_iter().take(columns).collect::<Value>()
+        };
+        let records: Vec<Value> = rows.iter().map(record).collect();
+
+        for format in [Format::Csv, Format::Json, Format::Ndjson] {
+            let file = written(&layout, format, &records);
+            prop_assert_eq!(read(&layout, file.as_bytes()), Ok(records.clone()), "{}", file);
         }
     }
 }

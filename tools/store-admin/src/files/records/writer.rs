@@ -8,7 +8,7 @@ use tabularaft::schema::{Layout, RecordError, RecordShape};
 use super::column_value::ColumnValue;
 use super::csv_rows::{CsvRows, WrittenCell};
 use super::format::{BYTE_ORDER_MARK, Format};
-use crate::failure::Outcome;
+use crate::failure::{Failure, Outcome};
 use crate::files::output_file::OutputFile;
 
 pub(crate) struct RecordWriter {
@@ -35,8 +35,24 @@ pub(crate) struct WriteOptions {
     ///
     /// By default, text such as `+41 79` or `=A1` gets an apostrophe, so that a spreadsheet does not run the
     /// text as a formula. Do not open plain text from strangers in a spreadsheet.
-    #[arg(long, requires = "format")]
+    #[arg(long)]
     pub(crate) plain_text: bool,
+}
+
+impl WriteOptions {
+    /// The format that the user has named, or else the usual one.
+    pub(crate) fn format(
+        self,
+        given: Option<Format>,
+        usual: impl FnOnce() -> Outcome<Format>,
+    ) -> Outcome<Format> {
+        match given.map_or_else(usual, Ok)? {
+            format if self.plain_text && given.is_none() && format != Format::Csv => {
+                Err(Failure::usage("--plain-text is for CSV; give --format csv too"))
+            }
+            format => Ok(format),
+        }
+    }
 }
 
 impl RecordWriter {
@@ -69,12 +85,15 @@ impl RecordWriter {
                 .iter()
                 .map(|column| format!("{}:", serde_json::json!(column.name())))
                 .collect(),
+            rows: CsvRows::new(
+                columns.iter().map(|column| column.name().to_owned()).collect(),
+                options.plain_text,
+            ),
             columns,
             spare_line: String::new(),
             held: None,
             has_begun: false,
             is_for_spreadsheets: !options.plain_text,
-            rows: CsvRows::new(options.plain_text),
         })
     }
 
@@ -151,8 +170,7 @@ impl RecordWriter {
         }
         let has_mark = self.is_for_spreadsheets && matches!(self.out, OutputFile::File { .. });
         let mut line = if has_mark { BYTE_ORDER_MARK } else { "" }.to_owned();
-        let names = self.columns.iter().map(|column| WrittenCell::of_name(column.name()));
-        self.rows.append_row(names.collect(), &mut line);
+        self.rows.append_header(&mut line);
         self.out.write_line(&(line + "\r"))
     }
 }

@@ -55,19 +55,16 @@ fn expected_row(record: &Json, columns: &[(&str, &str)], is_plain: bool) -> Stri
             || bare.starts_with(['\t', '\r', '\n'])
             || bare.trim_start().starts_with(['=', '+', '-', '@']);
         let is_number = of.starts_with(['u', 'i', 'f']);
-        Some((is_risky && !is_number && (!text.is_empty() || of.ends_with('?')), text))
+        let looks_missing =
+            ["null", "NA"].contains(&&*text) || (text.is_empty() && (is_plain || of.ends_with('?')));
+        Some((is_risky && !is_number && !text.is_empty(), looks_missing, text))
     };
-    let mut cells: Vec<_> = columns.iter().map(cell).collect();
-    if cells.iter().flatten().all(|(is_marked, text)| !is_marked && text.is_empty())
-        && let Some((is_marked, _)) = cells.iter_mut().flatten().next()
-    {
-        *is_marked = true;
-    }
+    let cells: Vec<_> = columns.iter().map(cell).collect();
+    let is_blank = cells.iter().flatten().all(|(_, looks_missing, text)| !looks_missing && text.is_empty());
 
-    let written = |(is_marked, text): (bool, String)| {
+    let written = |(is_marked, looks_missing, text): (bool, bool, String)| {
         let text = if is_marked && !is_plain { format!("'{text}") } else { text };
-        let is_quoted = text.contains([',', ';', '\t', '"', '\r', '\n'])
-            || (is_plain && ["", "null", "NA"].contains(&&*text));
+        let is_quoted = text.contains([',', ';', '\t', '"', '\r', '\n', '\\']) || looks_missing || is_blank;
         if is_quoted { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
     };
     cells.into_iter().map(|cell| cell.map(written).unwrap_or_default()).collect::<Vec<_>>().join(",")
