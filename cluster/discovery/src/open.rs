@@ -22,7 +22,7 @@ impl DiscoveryConfig {
             Strategy::Multicast => Arc::new(crate::multicast::Multicast::new(self.multicast.clone())),
             #[cfg(feature = "dns")]
             Strategy::Dns | Strategy::DnsSrv => {
-                Arc::new(crate::dns::Dns { config: self.dns.clone(), srv: self.strategy == Strategy::DnsSrv })
+                Arc::new(crate::dns::Dns::new(self.dns.clone(), self.strategy == Strategy::DnsSrv))
             }
             #[cfg(not(feature = "dns"))]
             Strategy::Dns | Strategy::DnsSrv => return Err(missing_feature("dns")),

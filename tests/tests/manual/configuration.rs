@@ -54,7 +54,8 @@ fn the_page_has_every_setting_once_with_its_default() {
 fn the_page_has_every_feature_of_the_library() {
     let manifest = read("cluster/Cargo.toml");
     let table = manifest.split("\n[").find(|table| table.starts_with("features]")).unwrap();
-    let lines = table.lines().filter(|line| !line.starts_with(['#', ' ']));
+    // A feature that begins with an underscore is for our own programs.
+    let lines = table.lines().filter(|line| !line.starts_with(['#', ' ', '_']));
     let features: BTreeSet<&str> = lines.filter_map(|line| Some(line.split_once(" = ")?.0)).collect();
     let rows = rows("Cargo features");
     let listed: BTreeSet<&str> = rows.iter().flat_map(|row| row[0].split('`').skip(1).step_by(2)).collect();

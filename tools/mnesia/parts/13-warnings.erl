@@ -72,7 +72,7 @@ json_reasons(Table, #field{type = Type, misfit = Misfit} = Field) ->
 
 -spec inference_warnings(atom(), #field{}) -> [text()].
 inference_warnings(_, #field{chosen = [_ | _]}) -> [];
-inference_warnings(Table, #field{type = Type, signs = Signs, answered = Answered} = Field) ->
+inference_warnings(Table, #field{type = Type, signs = Signs, answered = Answered, text_lists = TextLists} = Field) ->
     Parts = parts(Type),
     HasText = fun(Kind) -> lists:member(Kind, text_kinds(Type)) end,
     MayBeText = lists:any(fun is_number_list/1, Parts) andalso is_map_key(chars, Signs) andalso not HasText(chars),
@@ -82,7 +82,8 @@ inference_warnings(Table, #field{type = Type, signs = Signs, answered = Answered
     [["shows no type where it is always missing or empty, so it becomes ", type_name(logical, Type), "; give ",
       type_option(Table, Field, type_name(logical, Type)), " with the right type"] || lists:member(none, Parts)]
         ++ [["has lists of ASCII that are taken for text; if they are numbers, such as ids, give ", AsList]
-            || not lists:member(list, Answered), HasText(chars) orelse (Type =:= json andalso is_map_key(chars, Signs))]
+            || TextLists =:= ascii orelse not lists:member(list, Answered),
+               HasText(chars) orelse (Type =:= json andalso is_map_key(chars, Signs))]
         ++ [["has lists that become numbers, although some look like text; ", ways_to_text(Table, Field)] || MayBeText]
         ++ [["is a tree, whose type fits only the shapes of today's records; for any shape, give ", AsJson] || is_map_key(tree, Signs), Type =/= json]
         ++ [["has binaries with control characters that are taken for text; if they are no text, give ",

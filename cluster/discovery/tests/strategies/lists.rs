@@ -23,7 +23,7 @@ async fn a_bad_file_leaves_the_last_good_list() {
     assert_fails(discover(&file).await, "cannot read");
     fs::write(&path, "# nodes\nb:1\r\n\n a:1 # second\nb:1").unwrap();
     assert_eq!(discover(&file).await.unwrap(), ["b:1", "a:1"]);
-    for (bytes, text) in [(&b""[..], "no address"), (b"c:1\nd:", "`d:`"), (b"\xff\0", "HOST:PORT")] {
+    for (bytes, text) in [(&b""[..], "no address"), (b"c:1\nd:", "`d:`"), (b"\xff\0", "not UTF-8")] {
         fs::write(&path, bytes).unwrap();
         assert_fails(discover(&open(&flag, "")).await, text);
         assert_eq!(discover(&file).await.unwrap(), ["b:1", "a:1"]);

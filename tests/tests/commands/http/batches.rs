@@ -108,7 +108,7 @@ async fn conditions_are_those_of_http_and_a_delete_hits_only_what_it_names() {
     http.with("if-match", &tags).get(&path).refused(412);
     assert_eq!(http.send("DELETE", &format!("{WORDS}?key=%2Fa"), "").ok()["deleted"], 0);
     let without_key = http.send("DELETE", WORDS, "");
-    assert!(without_key.status == 405 && without_key.head.contains("allow: GET,HEAD"), "{without_key:?}");
+    assert!(without_key.status == 405 && without_key.head.contains("allow: get,head"), "{without_key:?}");
     assert!(
         put_word(&http.with("content-range", "bytes 0-9/99"), "a", "w")
             .refused(400)

@@ -203,7 +203,7 @@ async fn an_older_client_keeps_a_new_field_and_may_give_a_condition() {
     let at_first = http.with("if-match", &format!("\"{first}\""));
     let rated = patch(&at_first, &path, r#"{"stars":5}"#);
     let second = rated.ok()["version"].as_str().unwrap().to_owned();
-    assert!(rated.head.contains(&format!("etag: \"{second}\"")), "{rated:?}");
+    assert!(rated.head.contains(&format!("etag: \"{second}.")), "{rated:?}");
 
     assert!(patch(&at_first, &path, r#"{"word":"lost"}"#).refused(412).contains(&second));
     patch(&http.with("if-none-match", "*"), &path, r#"{"word":"lost"}"#).refused(412);

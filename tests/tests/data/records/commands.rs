@@ -150,6 +150,7 @@ async fn a_load_names_the_options_that_a_file_needs_and_its_repeated_keys() {
     let load = ["load", "sale", &file, "--skip-column", "remark", "--decimal-mark", "point"];
     says(admin.refused(&load[..3]), &["line 1", "--skip-column"]);
     says(admin.refused(&load[..5]), &["line 3", "--decimal-mark"]);
-    says(String::from_utf8(admin.run(&load).stderr).unwrap(), &["1 record repeated", "line 4"]);
+    says(admin.refused(&load), &["line 4", "--keep-last"]);
+    assert!(admin.run(&[&load[..], &["--keep-last"]].concat()).status.success());
     assert_eq!(admin.line("scan sale --format csv").replace('\r', ""), "id,amount\n2,12.5\n1000,1250.0\n");
 }

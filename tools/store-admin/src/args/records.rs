@@ -216,7 +216,8 @@ pub(crate) struct DumpArgs {
     pub(crate) file: PathBuf,
     /// The output format [default: by the name of the file].
     ///
-    /// A file `*.csv` gets CSV, a file `*.json` gets one JSON array, and any other file gets JSON lines.
+    /// A file `*.csv` gets CSV, a file `*.json` gets one JSON array, and other files get JSON lines.
+    /// A name that promises another format, such as `*.xlsx`, is refused.
     #[arg(long, value_enum, conflicts_with = "all")]
     pub(crate) format: Option<Format>,
     #[command(flatten)]

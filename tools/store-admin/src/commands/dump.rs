@@ -83,9 +83,16 @@ async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome 
     let mut bar = Bar::new(&format!("dump {name}"), global.progress);
     let mut amount = Progress { records_total: known_records(&table).unwrap_or(0), ..Progress::default() };
     let pages = Pages::new(&table, Some(args.read.mode.into()), Selection::of_stored(table.shape()));
+    let is_for_load = format == Format::Csv && !args.writing.plain_text;
     let dumping = pages.for_each(async |records| {
         for record in &records {
             let text = target.text(record).map_err(|error| table.unreadable(record, error))?;
+            if is_for_load && text.bytes().all(|byte| byte == b',') {
+                return Err(table.unreadable(
+                    record,
+                    "it has no value at all, so in CSV it would be a blank row; dump the table as JSON",
+                ));
+            }
             amount.records += 1;
             amount.bytes += text.len() as u64 + 1;
             target.push(text)?;

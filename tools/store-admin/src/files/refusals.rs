@@ -18,6 +18,7 @@ pub(crate) enum Fault {
     /// With the place of the column.
     UnknownColumn(usize),
     RepeatedHeader,
+    SecondFile,
     Escapes,
     MissingWord,
     QuotedEmpty,
@@ -84,6 +85,11 @@ impl Refusals {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.faults.is_empty() && self.stop.is_none()
+    }
+
+    /// Whether a flag answers each fault.
+    pub(crate) fn has_only_doubts(&self) -> bool {
+        !self.faults.keys().any(|fault| matches!(fault, Fault::Value(_) | Fault::Record))
     }
 
     /// In the order of the file.

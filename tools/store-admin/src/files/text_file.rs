@@ -3,8 +3,8 @@
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 pub(crate) use tabularaft::internal::text_file::Encoding;
 use tabularaft::internal::text_file::{self, NotText};
@@ -38,20 +38,28 @@ impl TextInput {
     }
 
     pub(crate) fn of(saved: impl Read + Send + 'static, encoding: Option<&'static Encoding>) -> Self {
-        let bytes_read = Arc::<AtomicU64>::default();
-        let counter = Arc::clone(&bytes_read);
+        let (bytes_read, decoded_from) = (Arc::<AtomicU64>::default(), Arc::new(OnceLock::new()));
+        let (counter, saved_as) = (Arc::clone(&bytes_read), Arc::clone(&decoded_from));
         let counted = Inspected(saved, move |bytes: &[u8]| {
             counter.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+
+            let of_mark =
+                || Encoding::for_bom(bytes).filter(|(_, length)| *length == 2).map(|(utf_16, _)| utf_16);
+            saved_as.get_or_init(|| of_mark().or(encoding));
             Ok(())
         });
 
-        // The library replaces the bytes that the named encoding does not have.
-        let text = Inspected(text_file::decoded(counted, encoding), move |text: &[u8]| match encoding {
-            Some(encoding) if text.windows(3).any(|letter| letter == "\u{fffd}".as_bytes()) => {
-                Err(io::Error::other(format!("it is no text in {}; check --encoding", encoding.name())))
-            }
-            _ => Ok(()),
-        });
+        // Where the library decodes, it puts U+FFFD in place of damaged bytes.
+        let text =
+            Inspected(text_file::decoded(counted, encoding), move |text: &[u8]| match decoded_from.get() {
+                Some(Some(encoding)) if text.windows(3).any(|letter| letter == "\u{fffd}".as_bytes()) => {
+                    let name = encoding.name();
+                    Err(io::Error::other(format!(
+                        "it has bytes that are no text in {name}; check its encoding, or save it as UTF-8"
+                    )))
+                }
+                _ => Ok(()),
+            });
         Self { text: Box::new(BufReader::with_capacity(BUFFER_BYTES, text)), bytes_total: 0, bytes_read }
     }
 }

@@ -193,7 +193,7 @@ fn all_tables_are_dumped_as_text_and_loaded_by_another_cluster() {
     std::fs::write(&damaged, text.replacen(r#""size":7}"#, r#""size":"seven"}"#, 1)).unwrap();
     let third = NodeProcess::launch("x11@127.0.0.1", &[]);
     let why = third.refused(&["load", "--all", damaged.to_str().unwrap()]);
-    assert!(why.contains("damaged.ndjson line ") && why.contains("nothing was loaded"), "{why}");
+    assert!(why.contains("damaged.ndjson line ") && why.contains("nothing was written"), "{why}");
     assert_eq!(third.done(&["table", "list"]).lines().count(), 1, "only the heading");
 }
 

@@ -199,7 +199,7 @@ fn what_is_refused_is_named_with_the_way_out() {
 fn json_is_read_exactly_or_refused() {
     let node = Node::start();
     for (record, said) in [
-        (r#"{"text":"n","rank":1,"rank":2,"tags":[]}"#, "field `rank` is given twice"),
+        (r#"{"text":"n","rank":1,"rank":2,"tags":[]}"#, "is given twice"),
         (r#"{"text":"n","rank":18446744073709551616,"tags":[]}"#, "expected u64"),
         (
             r#"{"text":"n","rank":1,"tags":[],"part":9007199254740993}"#,

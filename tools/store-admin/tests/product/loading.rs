@@ -112,8 +112,10 @@ fn each_command_reads_utf_16_and_takes_the_encoding_that_its_refusal_names() {
     node.done("table create t --kind set --copy ram --field city:string --key city");
     node.done(&["put", "t", r#"{"city":"Zürich"}"#]);
     let file = dir.path().join("saved").display().to_string();
-    let definition =
-        node.done("table info t --definition").replace("city", "größe").replace("\"t\"", "\"u\"");
+    node.done("table create u --kind set --copy ram --field k:u64 --key k");
+    node.done(&["table", "transform", "u", "--add", r#"city:string="Zürich""#]);
+    let definition = node.done("table info u --definition");
+    node.done("table drop u --yes");
 
     for (command, text) in [
         (&["load", "t"][..], "city\nZürich\n".to_owned()),
@@ -147,6 +149,10 @@ fn the_name_of_a_dump_chooses_its_format() {
         assert!(std::fs::read_to_string(&file).unwrap().starts_with(start), "{name}");
         assert_eq!(node.done(&["load", "t", &file]), "wrote 1 record to t\n");
     }
+
+    node.done("table create blank --kind set --copy ram --field k:u64? --key k");
+    node.done(&["put", "blank", "{}"]);
+    assert_says(&node.refused("dump blank --format csv"), &["blank row", "JSON"]);
 
     let workbook = dir.path().join("t.xlsx");
     assert!(!node.admin(&["dump", "t", workbook.to_str().unwrap()]).status.success());

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -23,6 +24,8 @@ use super::verification::read_header;
 use crate::admin::backup::BackupFailure;
 
 const MARKER_BYTES_MAX: usize = 64 << 20;
+/// A refusal of one file, such as an archived one, comes sooner.
+const OUTAGE_AFTER: Duration = Duration::from_secs(10);
 /// Persistent: the subfolder with the backups of all shards. Scripts that take the newest file do not look into it.
 const SHARDS_FOLDER: &str = "shards";
 
@@ -235,14 +238,22 @@ impl BackupLocation {
     ) -> MarkerHistory {
         let known: HashMap<_, _> = known.iter().map(|entry| (entry.backup.marker_name(), entry)).collect();
         let mut history = MarkerHistory::default();
+        // The failure of a store that was asked again and again. It would take as long for each further marker.
+        let mut outage: Option<String> = None;
         for (backup, is_present) in listing.markers_beside(last) {
             if backup.order_key() > last.order_key() {
                 break;
             }
             let marker_name = backup.marker_name();
-            let contents = match known.get(&marker_name) {
-                Some(entry) => Ok(Some(Arc::clone(&entry.contents))),
-                None => self.read_marker(&marker_name).await.map(|contents| contents.map(Arc::new)),
+            let began = runtime::now();
+            let contents = match (known.get(&marker_name), &outage) {
+                (Some(entry), _) => Ok(Some(Arc::clone(&entry.contents))),
+                (None, Some(why)) => Err(why.clone()),
+                (None, None) => self
+                    .read_marker(&marker_name)
+                    .await
+                    .map(|it| it.map(Arc::new))
+                    .map_err(|it| it.to_string()),
             };
             match contents {
                 Ok(Some(contents)) => {
@@ -254,6 +265,7 @@ impl BackupLocation {
                         "the marker of {} cannot be read, so that backup stays: {failure}",
                         backup.name
                     );
+                    outage = outage.or((runtime::now() - began > OUTAGE_AFTER).then_some(failure));
                     history.gaps.push(HistoryGap {
                         place: history.entries.len(),
                         failure: BackupFailure::Location(why),

@@ -6,11 +6,15 @@ use tabularaft::schema::Layout;
 use super::cell::shown;
 use super::column_names::field_of;
 use super::csv_cells::{from_text, is_binary};
+use super::missing_words::known_word;
 use super::record_reader::ReadOptions;
 use crate::files::refusals::{Fault, Refusals};
 
 /// A shorter value may look hexadecimal by chance.
 const DIGEST_CHARS_MIN: usize = 8;
+const LONG_DIGEST_CHARS_MIN: usize = 16;
+/// With this lead over the digests, base64 has won.
+const BASE64_LEAD: u64 = 100;
 
 /// By the places of the fields.
 #[derive(Clone)]
@@ -18,11 +22,21 @@ pub(super) struct ByteForms(Vec<ByteForm>);
 
 #[derive(Clone)]
 enum ByteForm {
-    /// Base64 by a flag or by one of the values; or the field has no bytes.
+    /// Base64 by a flag or by its values; or the field has no bytes.
     Settled,
     Hexadecimal,
-    /// With the line and the text of the first suspect value.
-    Open(Option<(u64, String)>),
+    Open(Evidence),
+}
+
+/// What the values of a field have shown so far.
+#[derive(Clone, Default)]
+struct Evidence {
+    /// The line and the text of the first suspect value.
+    suspect: Option<(u64, String)>,
+    /// Suspect values that are too long to be base64 by chance.
+    long_digests: u64,
+    /// Values that can only be base64. Among digests such a value is a slip, like `TODO`.
+    base64_values: u64,
 }
 
 /// The digits of text such as `00ff` and `0x00FF`.
@@ -47,7 +61,8 @@ impl ByteForms {
     /// # Errors
     /// A flag names no field of bytes, or contradicts another.
     pub(super) fn new(layout: &Layout, options: &ReadOptions) -> Result<Self, String> {
-        let open = |is_binary| if is_binary { ByteForm::Open(None) } else { ByteForm::Settled };
+        let open =
+            |is_binary| if is_binary { ByteForm::Open(Evidence::default()) } else { ByteForm::Settled };
         let mut forms: Vec<_> =
             layout.fields().iter().map(|field| open(is_binary(field.of.required()))).collect();
 
@@ -91,7 +106,7 @@ impl ByteForms {
         }
 
         let digits = hex_digits(text);
-        let ByteForm::Open(suspect) = form else { return Some(format!("\\x{}", digits.unwrap_or(text))) };
+        let ByteForm::Open(evidence) = form else { return Some(format!("\\x{}", digits.unwrap_or(text))) };
         let field = layout.fields().get(place)?;
         let is_base64 = value.may_be_base64 && from_text(field.of.required(), text).is_ok();
         match digits {
@@ -105,9 +120,16 @@ impl ByteForms {
                 });
                 return Some(format!("\\x{digits}"));
             }
-            Some(_) if value.is_suspect && suspect.is_none() => *suspect = Some((line, shown(text))),
-            None if is_base64 => *form = ByteForm::Settled,
+            Some(_) if value.is_suspect => {
+                evidence.suspect.get_or_insert_with(|| (line, shown(text)));
+                evidence.long_digests +=
+                    u64::from(text.len() >= LONG_DIGEST_CHARS_MIN && looks_like_digest(text));
+            }
+            None if is_base64 && known_word(text).is_none() => evidence.base64_values += 1,
             _ => {}
+        }
+        if evidence.base64_values >= evidence.long_digests + BASE64_LEAD {
+            *form = ByteForm::Settled;
         }
         None
     }
@@ -115,10 +137,13 @@ impl ByteForms {
     /// After the last row.
     pub(super) fn refuse_doubts(&self, layout: &Layout, refusals: &mut Refusals) {
         for (place, (form, field)) in self.0.iter().zip(layout.fields()).enumerate() {
-            let ByteForm::Open(Some((line, text))) = form else { continue };
+            let ByteForm::Open(evidence) = form else { continue };
+            let suspect =
+                evidence.suspect.as_ref().filter(|_| evidence.long_digests >= evidence.base64_values);
+            let Some((line, text)) = suspect else { continue };
             refusals.add(Fault::Hexadecimal(place), *line, || {
                 format!(
-                    "field `{0}` has only hexadecimal digits, such as {text}, which are valid base64 too; give --hex {0} or --base64 {0}",
+                    "field `{0}` has hexadecimal digits such as {text}, which are valid base64 too; give --hex {0} or --base64 {0}",
                     field.name
                 )
             });
@@ -132,7 +157,7 @@ pub(super) struct FieldText<'t> {
     pub(super) place: usize,
     pub(super) text: &'t str,
     pub(super) line: u64,
-    /// Whether a column of only such hexadecimal values is in doubt.
+    /// Whether such a value raises a doubt if it is hexadecimal.
     pub(super) is_suspect: bool,
     pub(super) may_be_base64: bool,
 }

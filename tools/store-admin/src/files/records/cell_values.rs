@@ -82,7 +82,7 @@ impl CellValues {
 
     /// The cell's word, if the word may stand for a missing value. `--missing` names all such words of a file.
     pub(super) fn word_in_doubt(&self, cell: Cell<'_>, field: &Named) -> Option<&'static str> {
-        let may_be_meant = self.missing_words.is_empty()
+        let may_be_meant = self.missing_words.iter().all(|word| word == QUOTED_EMPTY)
             && (may_be_missing(field) || cell.content == ESCAPED_NULL.as_bytes());
         if !may_be_meant || self.is_missing(cell, field) {
             return None;

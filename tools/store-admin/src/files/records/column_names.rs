@@ -10,7 +10,7 @@ use crate::files::refusals::{Fault, Refusals};
 const SHOWN_NAMES_MAX: usize = 40;
 
 /// Case does not count, and a space or a hyphen may stand for an underscore.
-pub(super) fn is_same_name(one: &str, other: &str) -> bool {
+fn is_same_name(one: &str, other: &str) -> bool {
     one.len() == other.len() && one.bytes().map(plain_letter).eq(other.bytes().map(plain_letter))
 }
 

@@ -31,6 +31,16 @@ impl Sightings {
     }
 }
 
+/// A word for a missing value.
+#[derive(Clone)]
+struct DoubtfulWord {
+    word: &'static str,
+    first_field: String,
+    cells: Sightings,
+    /// Whether its fields could take it as a value.
+    may_be_value: bool,
+}
+
 #[derive(Clone, Default)]
 pub(super) struct CsvDoubts {
     /// The file is read as CSV, and may be the escaped text of a database. A backslash that begins no escape rules that out.
@@ -39,8 +49,7 @@ pub(super) struct CsvDoubts {
     has_tabs: bool,
     escapes: Sightings,
     first_escaped_cell: String,
-    /// Each word for a missing value, with whether its fields could take it as a value.
-    words: Vec<(&'static str, Sightings, bool)>,
+    words: Vec<DoubtfulWord>,
     /// The file has `\N`, and so no other word.
     has_escaped_null: bool,
     quoted_empty: Sightings,
@@ -48,6 +57,7 @@ pub(super) struct CsvDoubts {
     has_bare_empty_cell: bool,
     spanning_cells: Sightings,
     lost_apostrophes: Sightings,
+    titles: Sightings,
 }
 
 impl CsvDoubts {
@@ -100,14 +110,23 @@ impl CsvDoubts {
         false
     }
 
-    pub(super) fn note_word(&mut self, word: &'static str, may_be_value: bool, line: u64) {
-        if !self.words.iter().any(|(known, ..)| *known == word) {
-            self.words.push((word, Sightings::default(), true));
+    pub(super) fn note_word(&mut self, word: &'static str, field: &Named, may_be_value: bool, line: u64) {
+        if !self.words.iter().any(|known| known.word == word) {
+            self.words.push(DoubtfulWord {
+                word,
+                first_field: field.name.clone(),
+                cells: Sightings::default(),
+                may_be_value,
+            });
         }
-        if let Some((_, sightings, is_value)) = self.words.iter_mut().find(|(known, ..)| *known == word) {
-            sightings.add(line);
-            *is_value &= may_be_value;
+        if let Some(known) = self.words.iter_mut().find(|known| known.word == word) {
+            known.cells.add(line);
+            known.may_be_value &= may_be_value;
         }
+    }
+
+    pub(super) fn note_title(&mut self, line: u64) {
+        self.titles.add(line);
     }
 
     /// Notes `""` in an optional field, under a header that has all its names in quotes.
@@ -149,32 +168,32 @@ impl CsvDoubts {
     }
 
     fn refuse_words(&self, is_escaped: bool, looks_escaped: bool, refusals: &mut Refusals) {
-        let open = self.words.iter().filter(|(word, _, may_be_value)| {
-            let is_text = *may_be_value && self.has_escaped_null;
-            let is_escape = looks_escaped && *word == ESCAPED_NULL;
-            !is_text && !is_escape
-        });
-        let open: Vec<_> = open.collect();
-        let Some((_, first, _)) = open.first() else { return };
+        // Beside `\N`, any other word is text. And `\N` itself belongs to the doubt about escapes.
+        let has_null =
+            self.has_escaped_null || (looks_escaped && self.words.iter().any(|it| it.word == ESCAPED_NULL));
+        let is_settled = |it: &&DoubtfulWord| has_null && (it.may_be_value || it.word == ESCAPED_NULL);
+        let open: Vec<_> = self.words.iter().filter(|it| !is_settled(it)).collect();
+        let Some(first) = open.first() else { return };
 
-        let words = open.iter().map(|(word, ..)| *word).collect::<Vec<_>>().join(" or ");
-        let mut flags: Vec<_> = open.iter().map(|(word, ..)| missing_flag(word)).collect();
+        let found: Vec<_> =
+            open.iter().map(|it| format!("field `{}` has {}", it.first_field, it.word)).collect();
+        let mut flags: Vec<_> = open.iter().map(|it| missing_flag(it.word)).collect();
         // With the flag, an empty cell would become empty text.
-        let empty = format!("(and {} if an empty cell does too)", missing_flag(""));
-        flags.extend(self.has_bare_empty_cell.then_some(empty));
-        let as_text = match open.iter().any(|(.., may_be_value)| *may_be_value) {
-            true => {
-                format!("; if it is text, give {}", missing_flag(if is_escaped { ESCAPED_NULL } else { "" }))
+        let (empty, null) = (missing_flag(""), missing_flag(ESCAPED_NULL));
+        flags.extend(self.has_bare_empty_cell.then(|| format!("(and {empty} if an empty cell does too)")));
+        let as_text = match (is_escaped, looks_escaped) {
+            _ if !open.iter().all(|it| it.may_be_value) => String::new(),
+            (true, _) => format!("; if none does, give {null}"),
+            (_, true) => {
+                format!("; if none does, give {null} with --escaped-tsv, or {empty} with --format csv")
             }
-            false => String::new(),
+            _ => format!("; if none does, give {empty}"),
         };
 
-        let count = open.iter().map(|(_, sightings, _)| sightings.count).sum();
-        refusals.add_many(Fault::MissingWord, first.first_line, count, || {
-            format!(
-                "a cell has {words}; if that stands for a missing value, give {}{as_text}",
-                flags.join(" ")
-            )
+        let count = open.iter().map(|it| it.cells.count).sum();
+        refusals.add_many(Fault::MissingWord, first.cells.first_line, count, || {
+            let (found, flags) = (found.join(", and "), flags.join(" "));
+            format!("{found}; for each word that stands for a missing value, give {flags}{as_text}")
         });
     }
 
@@ -187,10 +206,8 @@ impl CsvDoubts {
         let apostrophes = apostrophes.map(|fact| {
             format!("{fact}; that is right for a file of `dump`; from another program, export as JSON to keep such text")
         });
-        self.spanning_cells
-            .note("cell spans lines", "cells span lines")
-            .into_iter()
-            .chain(apostrophes)
-            .collect()
+        let titles = self.titles.note("line was skipped as a title", "lines were skipped as titles");
+        let spanning = self.spanning_cells.note("cell spans lines", "cells span lines");
+        [titles, spanning, apostrophes].into_iter().flatten().collect()
     }
 }

@@ -1,7 +1,11 @@
 //! The row of CSV that names the fields, and the style that it shows for the other rows.
 
+use std::collections::BTreeSet;
+
+use tabularaft::schema::Layout;
+
 use super::cell::{Cell, CellForm, Row, shown};
-use super::column_names::{field_of, is_same_name};
+use super::column_names::field_of;
 use super::export_advice;
 use super::format::BYTE_ORDER_MARK;
 use super::record_reader::RecordReader;
@@ -22,7 +26,6 @@ pub(super) struct Header {
 pub(super) struct Column {
     pub(super) role: ColumnRole,
     name: String,
-    is_name_quoted: bool,
     /// Spaces that stand beside the name are no part of the column's text either.
     has_space_before: bool,
     has_space_after: bool,
@@ -66,7 +69,6 @@ impl Header {
             columns.push(Column {
                 role,
                 name: name.to_owned(),
-                is_name_quoted: cell.is_quoted(),
                 has_space_before: follows_space(cell),
                 has_space_after: is_spaced && cell.content.ends_with(b" "),
             });
@@ -75,24 +77,33 @@ impl Header {
         let is_named = |column: &Column| column.role != ColumnRole::Unnamed;
         Ok(Self {
             named_columns: columns.iter().rposition(is_named).map_or(0, |last| last + 1),
-            is_quoted: columns.iter().all(|column| column.is_name_quoted || column.name.is_empty()),
+            is_quoted: row.cells().all(|cell| cell.is_quoted() || cell.is_blank()),
             is_spaced,
             columns,
         })
     }
 
-    /// Whether the row has the names of this header in any order, as the second of two joined files has. Other quotes make a
-    /// record of it.
-    pub(super) fn is_repeated_by(&self, row: &Row) -> bool {
-        let names_column = |cell: Cell<'_>| {
-            let name = name_in(cell).unwrap_or_default();
-            let has_its_form = |column: &Column| cell.is_quoted() == column.is_name_quoted || has_mark(cell);
-            self.columns.iter().any(|column| is_same_name(&column.name, name) && has_its_form(column))
-        };
-        let is_in_row =
-            |column: &Column| row.cells().filter_map(name_in).any(|name| is_same_name(&column.name, name));
-        row.cells().all(names_column) && self.columns.iter().all(is_in_row)
+    /// Whether most of the row's cells name fields, as in the header of a second file that was joined to the first.
+    pub(super) fn may_be_followed_by(&self, row: &Row, layout: &Layout) -> bool {
+        let is_name =
+            |name| field_of(layout, name).is_some() || self.columns.iter().any(|column| column.name == name);
+        let first = row.cells().find(|cell| !cell.content.is_empty());
+        let fields = self.columns.iter().filter(|column| matches!(column.role, ColumnRole::Field(_))).count();
+        first.and_then(name_in).is_some_and(is_name) && 2 * named_fields(row, layout) > fields
     }
+
+    /// No program writes a header with quotes around only its first name. So a dump writes a record in this way.
+    pub(super) fn is_quoted_as_record(&self, row: &Row) -> bool {
+        let is_mixed =
+            if row.len() == 1 { !self.is_quoted } else { !row.cells().all(|cell| cell.is_quoted()) };
+        row.cells().find(|cell| !cell.content.is_empty()).is_some_and(|first| first.is_quoted()) && is_mixed
+    }
+}
+
+/// How many different fields the row names.
+pub(super) fn named_fields(row: &Row, layout: &Layout) -> usize {
+    let places = row.cells().filter_map(|cell| Some(field_of(layout, name_in(cell)?)?.0));
+    places.collect::<BTreeSet<_>>().len()
 }
 
 impl Column {
@@ -108,9 +119,10 @@ impl Column {
     }
 }
 
-/// Whether the cell begins a file of its own. A dump quotes such text.
-pub(super) fn has_mark(cell: Cell<'_>) -> bool {
-    !cell.is_quoted() && cell.content.starts_with(BYTE_ORDER_MARK.as_bytes())
+/// Whether the row begins a file of its own. A dump quotes text that begins with the mark.
+pub(super) fn has_mark(row: &Row) -> bool {
+    row.content.starts_with(BYTE_ORDER_MARK.as_bytes())
+        && row.cells().next().is_some_and(|cell| !cell.is_quoted())
 }
 
 /// After a byte-order mark, the parser takes quotes for content.

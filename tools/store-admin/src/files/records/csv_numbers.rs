@@ -17,7 +17,7 @@ pub(crate) enum DecimalMark {
 #[derive(Clone)]
 pub(super) struct Numbers {
     mark: Option<DecimalMark>,
-    /// Whether the user has named the mark. Only then is the other one taken for a separator of thousands.
+    /// Whether the user has named the mark. Only then does the other one alone separate thousands.
     is_given: bool,
 }
 
@@ -64,12 +64,16 @@ impl Numbers {
             (None, None, _) => DecimalMark::Comma,
         };
         self.mark = Some(mark);
+        let has_both_marks = cell.contains('.') && cell.contains(',');
         let (number, name, between_thousands) = match mark {
             DecimalMark::Point => (with_point, "point", ','),
             DecimalMark::Comma => (with_comma, "comma", '.'),
         };
         match number {
-            Some(number) if self.is_given || !cell.contains(between_thousands) => Ok(number),
+            // A number with both marks has one meaning.
+            Some(number) if self.is_given || !cell.contains(between_thousands) || has_both_marks => {
+                Ok(number)
+            }
             Some(number) => {
                 Err(format!("{cell} may mean {number}; to confirm that, give --decimal-mark {name}"))
             }
@@ -121,7 +125,7 @@ mod tests {
 
     #[test]
     fn a_number_in_doubt_is_refused_with_the_option_that_decides_it() {
-        for cells in ["1,250", "-1.250", "12.5 1,250", "12,5 1.250", "1,5 2.5", "1,250.5", "1.250.000"] {
+        for cells in ["1,250", "-1.250", "12.5 1,250", "12,5 1.250", "1,5 2.5", "1,5 1,250.5", "1.250.000"] {
             assert!(all(None, cells).unwrap_err().contains("--decimal-mark"), "{cells}");
         }
         assert!(all(Some(DecimalMark::Point), "1,5").is_err());
@@ -130,6 +134,7 @@ mod tests {
     #[test]
     fn the_option_or_an_earlier_number_shows_the_mark() {
         assert_eq!(all(None, "7 0,125 1,250 1,5e3 x").unwrap(), "7 0.125 1.250 1.5e3 x");
+        assert_eq!(all(None, "1.250,5 2,5").unwrap(), "1250.5 2.5");
         assert_eq!(all(None, "1234.567 1.250").unwrap(), "1234.567 1.250");
         assert_eq!(all(Some(DecimalMark::Point), "1,250 -1,250,000.5").unwrap(), "1250 -1250000.5");
         assert_eq!(all(Some(DecimalMark::Comma), "1,250 1.250").unwrap(), "1.250 1250");

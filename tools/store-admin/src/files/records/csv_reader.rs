@@ -13,6 +13,7 @@ use super::csv_doubts::CsvDoubts;
 use super::csv_header::{ColumnRole, Header, has_mark};
 use super::escaped_rows::EscapedRows;
 use super::export_advice;
+use super::format::BYTE_ORDER_MARK;
 use super::head::{Head, HeadLine};
 use super::quoted_rows::QuotedRows;
 use super::record_reader::RecordReader;
@@ -41,10 +42,11 @@ pub(super) fn read(
         bytes: reader.byte_forms.clone(),
         doubts: CsvDoubts::new(separator, is_settled),
         header,
+        titles: Vec::new(),
         given: Vec::new(),
     };
     for title in head.lines().take_while(|line| line.number < header_line.number) {
-        file.check_title(title, separator, reader)?;
+        file.skip_title(title, separator, reader)?;
     }
 
     let ended = file.read_rows(&mut *rows, reader, spool, refusals);
@@ -72,6 +74,8 @@ struct CsvFile {
     values: CellValues,
     bytes: ByteForms,
     doubts: CsvDoubts,
+    /// The content of each line above the header.
+    titles: Vec<Vec<u8>>,
     /// The values of the present row, by the places of the fields.
     given: Vec<Option<Value>>,
 }
@@ -89,9 +93,9 @@ impl CsvFile {
             if self.is_filler(&row, reader) {
                 continue;
             }
-            if self.header.is_repeated_by(&row) {
-                self.take_repeated_header(&row, reader, refusals)?;
-            } else if let Some(record) = self.record(&row, reader, refusals)? {
+            if !self.takes_as_no_record(&row, reader, refusals)?
+                && let Some(record) = self.record(&row, reader, refusals)?
+            {
                 spool.push(record, refusals)?;
             }
         }
@@ -105,49 +109,73 @@ impl CsvFile {
             && row.cells().all(|cell| cell.is_blank() && (self.header.is_quoted || !cell.is_quoted()))
     }
 
-    /// It leaves no trace in what is known about the file.
+    /// A row with a doubt could be a record too. It leaves no trace in what is known about the file.
     fn could_be_record(&self, row: &Row, reader: &RecordReader) -> bool {
-        matches!(self.clone().record(row, reader, &mut Refusals::new()), Ok(Some(_)))
+        let mut refusals = Refusals::new();
+        self.clone().record(row, reader, &mut refusals).is_ok() && refusals.has_only_doubts()
     }
 
-    fn check_title(
-        &self,
+    fn skip_title(
+        &mut self,
         title: HeadLine<'_>,
         separator: Option<u8>,
         reader: &RecordReader,
     ) -> Result<(), Stop> {
         let mut row = Row::default();
-        let is_row =
-            row_source(title.text, title.number, separator, reader).read(&mut row, self.header.is_spaced);
+        let is_row = row_source(title.text, title.number, separator, reader)
+            .read(&mut row, self.header.is_spaced)
+            .is_ok();
+        if is_row && self.is_filler(&row, reader) {
+            return Ok(());
+        }
+
         // Excel names the separator in such a line.
-        let is_content =
-            matches!(is_row, Ok(true)) && !self.is_filler(&row, reader) && !title.text.starts_with(b"sep=");
-        if is_content && self.could_be_record(&row, reader) {
+        if is_row && !title.text.starts_with(b"sep=") && self.could_be_record(&row, reader) {
             let why = "it stands above the header, and could be a record; delete it if it is a title, or move it below the header";
             return Err(Stop::At(title.number, why.to_owned()));
         }
+        self.doubts.note_title(title.number);
+        self.titles.push(row.content);
         Ok(())
     }
 
-    /// The rows below may have their columns in another order.
-    fn take_repeated_header(
+    /// Handles the titles and the header of a file that was joined to the first one. Its columns may differ.
+    fn takes_as_no_record(
         &mut self,
         row: &Row,
         reader: &mut RecordReader,
         refusals: &mut Refusals,
-    ) -> Result<(), Stop> {
-        if row.cells().any(has_mark) || !self.could_be_record(row, reader) {
-            let is_quoted = self.header.is_quoted;
-            self.header = Header { is_quoted, ..Header::read(row, reader, refusals)? };
-            return Ok(());
+    ) -> Result<bool, Stop> {
+        let (has_mark, looks_like_header) =
+            (has_mark(row), self.header.may_be_followed_by(row, &reader.layout));
+        let content = row.content.strip_prefix(BYTE_ORDER_MARK.as_bytes()).unwrap_or(&row.content);
+        let is_known_title = self.titles.iter().any(|title| title == content);
+        if reader.options.one_header || !(has_mark || looks_like_header || is_known_title) {
+            return Ok(false);
         }
 
-        let way_out =
-            if self.header.is_quoted { "remove the quotes of a cell" } else { "put a cell in quotes" };
-        refusals.add(Fault::RepeatedHeader, row.line, || {
-            format!("the row repeats the header, and could be a record too; delete the row, or {way_out} to load it")
-        });
-        Ok(())
+        let could_be_record = !content.starts_with(b"sep=") && self.could_be_record(row, reader);
+        let is_one_cell = row.cells().skip(1).all(|cell| cell.is_blank());
+        if looks_like_header && (has_mark || !could_be_record) {
+            self.header = Header { is_quoted: self.header.is_quoted, ..Header::read(row, reader, refusals)? };
+        } else if !could_be_record && (is_known_title || is_one_cell) {
+            self.doubts.note_title(row.line);
+        } else if has_mark {
+            refusals.add(Fault::SecondFile, row.line, || {
+                "a byte-order mark begins another file here, whose first row could be a record; load each file by itself, or give \
+                 --one-header if the mark is a part of the text"
+                    .to_owned()
+            });
+        } else if looks_like_header && !self.header.is_quoted_as_record(row) {
+            refusals.add(Fault::RepeatedHeader, row.line, || {
+                "the row looks like a second header, and could be a record too; load each file by itself, or give --one-header to \
+                 load the row as a record"
+                    .to_owned()
+            });
+        } else {
+            return Ok(false);
+        }
+        Ok(true)
     }
 
     /// `None` if the row has got a refusal.
@@ -196,7 +224,7 @@ impl CsvFile {
         let Header { columns, named_columns, .. } = &self.header;
         if row.len() < *named_columns {
             return Some(format!(
-                "the row has {} cells, and the header names {named_columns} columns",
+                "the row ends after column {}, and the header names {named_columns} columns",
                 row.len()
             ));
         }
@@ -233,7 +261,7 @@ impl CsvFile {
             let value = self.values.value(cell, field);
             let is_variant = value.is_ok() && matches!(field.of.required(), LogicalType::Enum(_));
             if !is_variant && (value.is_ok() || may_be_missing(field)) {
-                self.doubts.note_word(word, value.is_ok(), line);
+                self.doubts.note_word(word, field, value.is_ok(), line);
                 return value.or_else(|_| Ok(missing_value(field)));
             }
             return value;

@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-use tabularaft::schema::__private::LogicalType;
-use tabularaft::schema::{RecordError, Value};
+use tabularaft::schema::__private::{FieldPath, LogicalType};
+use tabularaft::schema::{Layout, RecordError, Value};
 
 use super::byte_forms::hex_digits;
-use super::column_names::is_same_name;
+use super::column_names::field_of;
 use super::column_value::ColumnValue;
 use super::csv_cells::{TEXT_MARK, is_binary, is_number, needs_mark};
 use super::format::BYTE_ORDER_MARK;
@@ -51,14 +51,10 @@ impl<'r> WrittenCell<'r> {
         })
     }
 
-    fn is_name_among(&self, names: &[String]) -> bool {
-        matches!(self, Self::Text { text, .. } if names.iter().any(|name| is_same_name(name, text.trim())))
-    }
-
-    fn is_blank(&self) -> bool {
+    fn is_empty(&self) -> bool {
         match self {
             Self::Missing => true,
-            Self::Text { text, needs_quotes, .. } => text.is_empty() && !needs_quotes,
+            Self::Text { text, .. } => text.is_empty(),
             Self::Unsigned(_) | Self::Signed(_) => false,
         }
     }
@@ -67,32 +63,27 @@ impl<'r> WrittenCell<'r> {
 pub(super) struct CsvRows {
     is_plain: bool,
     marked_cells: u64,
-    /// Of the columns.
-    names: Vec<String>,
 }
 
 impl CsvRows {
-    pub(super) const fn new(names: Vec<String>, is_plain: bool) -> Self {
-        Self { is_plain, marked_cells: 0, names }
+    pub(super) const fn new(is_plain: bool) -> Self {
+        Self { is_plain, marked_cells: 0 }
     }
 
-    pub(super) fn append_header(&mut self, line: &mut String) {
-        let names = self.names.clone();
-        self.append_cells(&names.iter().map(|name| WrittenCell::of_name(name)).collect::<Vec<_>>(), line);
+    pub(super) fn append_header(&mut self, columns: &[FieldPath], line: &mut String) {
+        let names: Vec<_> = columns.iter().map(|column| WrittenCell::of_name(column.name())).collect();
+        self.append_cells(&names, line);
     }
 
     /// Appends one row, separated by commas.
-    pub(super) fn append_row(&mut self, mut cells: Vec<WrittenCell<'_>>, line: &mut String) {
-        // Without quotes, a load would take the row for a blank row, or for a second header.
-        if cells.iter().all(WrittenCell::is_blank) || cells.iter().all(|cell| cell.is_name_among(&self.names))
-        {
-            for cell in &mut cells {
-                if let WrittenCell::Text { needs_quotes, .. } = cell {
-                    *needs_quotes = true;
-                }
+    pub(super) fn append_row(&mut self, mut cells: Vec<WrittenCell<'_>>, layout: &Layout, line: &mut String) {
+        // Without these quotes, a load could take the row for a second header, or for a blank row.
+        let first = cells.iter().position(|cell| !cell.is_empty());
+        for (place, cell) in cells.iter_mut().enumerate() {
+            if let WrittenCell::Text { text, needs_quotes, .. } = cell {
+                *needs_quotes |= first.is_none_or(|first| first == place && field_of(layout, text).is_some());
             }
         }
-
         self.append_cells(&cells, line);
     }
 

@@ -74,6 +74,10 @@ fn a_file_with_one_meaning_gets_no_refusal() {
         ("u8", "k,v\na,1\nk,v\nb,2\n", json!([1, 2])),
         ("string", "k,v\na,x\n\u{feff}k,v\n\"k\",v\n", json!(["x", "v"])),
         ("string", "Stock\nk,v\na,x\n", json!(["x"])),
+        ("u8", "K\nk,v\na,1\n\"v\",\"k\"\n2,b\n", json!([1, 2])),
+        ("u8", "#TYPE t\nk,v\na,1\n#TYPE t\nk,v\nb,2\n\u{feff}March,\nk,v\nc,3\n", json!([1, 2, 3])),
+        ("u8?", "k\na\n\u{feff}k\nb\n", json!([null, null])),
+        ("bytes", "k,v\na,0cc175b9c0f1b6a8\nb,AP8=\nc,wxyz\n", json!(["0cc175b9c0f1b6a8", "AP8=", "wxyz"])),
     ] {
         assert_eq!(load(of, file, ""), Ok(values), "{file}");
     }
@@ -83,11 +87,45 @@ fn a_file_with_one_meaning_gets_no_refusal() {
 fn a_title_or_a_second_header_that_could_be_a_record_is_refused() {
     for (file, start) in [
         ("Stock,\nk,v\na,x\n", "line 1: it stands above the header"),
-        ("k,v\na,x\nV,K\ny,b\n", "line 3: the row repeats the header"),
+        ("k,v\na,x\nV,K\ny,b\n", "line 3: the row looks like a second header"),
+        ("k,v\na,x\n\"k\",\"v\"\n", "line 3: the row looks like a second header"),
+        ("k,v\na,x\n\u{feff}b,y\n", "line 3: a byte-order mark"),
     ] {
         let why = load("string", file, "").unwrap_err();
         assert!(why.starts_with(start), "{why}");
+        assert_eq!(load("string", file, "--one-header").is_ok(), why.contains("--one-header"), "{why}");
     }
+
+    let why = load("f64", "a;1,250\nk;v\nb;2\n", "").unwrap_err();
+    assert!(why.contains("above the header"), "{why}");
+}
+
+#[test]
+fn the_rows_of_a_first_file_are_no_title_of_a_second_file_with_more_columns() {
+    let layout = layout("id:u8 name:string note:string?");
+    let file = b"id,name\n1,a\nid,name,note\n2,\"b\nid,name,note\",x\n";
+    let (records, _) = read_into(TableKind::Set, &layout, file, ReadOptions::default()).unwrap();
+    assert_eq!(
+        records,
+        [
+            json!({"id": 1, "name": "a", "note": null}),
+            json!({"id": 2, "name": "b\nid,name,note", "note": "x"})
+        ]
+    );
+}
+
+#[test]
+fn a_slip_among_digests_does_not_make_base64_of_them() {
+    for slip in ["NULL", "TODO", "Occ175b9c0f1b6a8"] {
+        let why = load("bytes", &format!("k,v\na,{slip}\nb,0cc175b9c0f1b6a8\n"), "").unwrap_err();
+        assert!(why.contains("--hex v"), "{why}");
+    }
+}
+
+#[test]
+fn beside_the_escaped_null_no_other_word_gets_a_question() {
+    let why = load("string?", "k\tv\na\t\\N\nb\tNA\n", "").unwrap_err();
+    assert!(why.contains("--escaped-tsv") && !why.contains("--missing"), "{why}");
 }
 
 #[test]
@@ -119,7 +157,7 @@ fn one_run_names_each_kind_of_fault_once() {
         ("line 3", "--hex blob"),
         ("line 3:", "--keep-last"),
         ("line 4 (and 1 more):", "column 2 has `300`"),
-        ("line 6:", "the row has 1 cells"),
+        ("line 6:", "the row ends after column 1"),
     ];
     assert_eq!(why.lines().count(), wanted.len(), "{why}");
     for (line, (place, cause)) in why.lines().zip(wanted) {

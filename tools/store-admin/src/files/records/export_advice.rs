@@ -19,7 +19,7 @@ pub(super) const PSQL_JSON: &str = "from PostgreSQL, export JSON with `psql -At 
 pub(super) const REQUIRED: &str = "only a field that is optional or has a default may lack its value";
 
 const NO_COMMENTS: &str = "neither CSV nor JSON has comments, so delete the line";
-const BYTES: &str = "export bytes as base64, or as \\x with hexadecimal digits";
+const BYTES: &str = "bytes are base64, or pairs of hexadecimal digits after \\x or with --hex";
 pub(super) const ESCAPED_BYTES: &str = r"in SQL, select `concat('\\x', hex(COLUMN)) as COLUMN`";
 const PYTHON_BYTES: &str = r"Python prints bytes like this, so export `'\\x' + value.hex()` instead";
 
@@ -49,6 +49,9 @@ pub(super) fn for_json_line(line: &str) -> Option<&'static str> {
     match line {
         _ if [r#"{"columns":"#, r#"{"schema":"#, r#"{"0":"#].iter().any(|start| line.starts_with(start)) => {
             Some(ORIENT)
+        }
+        _ if line.starts_with(r#"{"dump":"#) => {
+            Some("this is a dump of all tables, which `load --all` reads")
         }
         _ if line.starts_with('#') || line.starts_with("//") => Some(NO_COMMENTS),
         _ if line.starts_with("```") => Some("delete the lines with ```"),

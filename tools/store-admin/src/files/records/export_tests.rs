@@ -35,7 +35,11 @@ fn a_cell_with_one_value_loads() {
             "2026-03-01 12:00:00+00|2026-03-01T13:00:00.000+0100|2026-03-01 12:00 UTC|2026-03-01 06:30:00 -0530",
             json!("2026-03-01T12:00:00Z"),
         ),
-        ("date", "2026-03-01T00:00:00.000", json!("2026-03-01")),
+        (
+            "date",
+            "2026-03-01T00:00:00.000|2026/03/01|1 Mar 2026|01-March-2026|\"Mar 1, 2026\"",
+            json!("2026-03-01"),
+        ),
         ("bytes", r"\x00ff|AP8=", json!("AP8=")),
     ] {
         for cell in cells.split('|') {
@@ -61,7 +65,7 @@ fn a_cell_in_doubt_is_quoted_with_its_column_and_the_way_out() {
             "zone",
         ),
         ("timestamp", "1772366400", "unit"),
-        ("date", "2026-03-01 00:00:01|2026-03-01T00:00:00Z", "date"),
+        ("date", "2026-03-01 00:00:01|2026-03-01T00:00:00Z|01/03/26|01/03/2026|1 Mar 26", "date"),
         ("bytes", r"b'\x00'|\x0|\x+1", "hex"),
     ] {
         for cell in cells.split('|') {
@@ -110,15 +114,15 @@ fn a_refused_export_names_the_flag_or_the_option() {
 }
 
 #[test]
-fn only_cells_that_span_lines_and_lost_apostrophes_get_a_note() {
+fn only_titles_cells_that_span_lines_and_lost_apostrophes_get_a_note() {
     for (file, note) in [
         ("k,v\na,\"b\nc,12\"\n", "1 cell spans lines, first in line 2"),
         ("k,v\n'+41,'\nb,'tis\n", "2 texts have lost the apostrophes"),
         ("\"k\"\t\"v\"\n\"a\" \t\"\"\n\n", ""),
-        ("Title\nk, v\na, \"\"\n,\n", ""),
+        ("k, v\na, \"\"\n,\n", ""),
+        ("Stock\nk,v\n", "1 line was skipped as a title"),
     ] {
-        let (_, said) =
-            read("k:string v:string?", &file.replace("Title", "A,B,C"), ReadOptions::default()).unwrap();
+        let (_, said) = read("k:string v:string?", file, ReadOptions::default()).unwrap();
         assert!(said.starts_with(note) && said.is_empty() == note.is_empty(), "{said}");
     }
 }

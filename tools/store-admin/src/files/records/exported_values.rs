@@ -1,6 +1,6 @@
 //! Values as other programs export them. A form is read only if the form has exactly one value in the field's type.
 
-use chrono::{DateTime, SecondsFormat};
+use chrono::{DateTime, Datelike as _, NaiveDate, SecondsFormat};
 use tabularaft::schema::__private::LogicalType;
 use tabularaft::schema::Value;
 
@@ -44,7 +44,7 @@ pub(super) fn in_own_form(of: &LogicalType, text: &str) -> Option<String> {
         LogicalType::Integer(_) => Decimal::parse(text)?.integer(),
         LogicalType::F32 | LogicalType::F64 => Some(Decimal::parse(text)?.as_json()),
         LogicalType::Timestamp | LogicalType::SystemTime => time(text),
-        LogicalType::Date => day_of_midnight(text).map(str::to_owned),
+        LogicalType::Date => day_of_midnight(text).map(str::to_owned).or_else(|| day(text)),
         LogicalType::Bytes | LogicalType::ByteArray(_) => {
             LogicalType::Bytes.to_text(&Value::Bytes(hex_bytes(text)?)).ok()
         }
@@ -64,6 +64,13 @@ fn time(text: &str) -> Option<String> {
     let formats = ["%F %T%.f %#z", "%F %R %#z"];
     let time = formats.iter().find_map(|format| DateTime::parse_from_str(&text, format).ok())?;
     Some(time.to_rfc3339_opts(SecondsFormat::AutoSi, true))
+}
+
+/// A day whose month cannot be mistaken: the year comes first, or the month has its English name.
+fn day(text: &str) -> Option<String> {
+    let formats = ["%Y/%m/%d", "%d %B %Y", "%d-%B-%Y", "%B %d, %Y"];
+    let day = formats.iter().find_map(|format| NaiveDate::parse_from_str(text, format).ok())?;
+    (day.year() >= 1_000).then(|| day.to_string())
 }
 
 /// pandas has no type for a day.

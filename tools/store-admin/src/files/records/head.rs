@@ -5,7 +5,7 @@ use std::io::{BufRead, Cursor, Read as _};
 use tabularaft::schema::Layout;
 
 use super::cell::{Row, RowSource as _};
-use super::column_names::field_of;
+use super::csv_header::named_fields;
 use super::format::Format;
 use super::quoted_rows::QuotedRows;
 use crate::files::refusals::Stop;
@@ -31,18 +31,18 @@ impl Head {
         let mut head = Self(Vec::new());
         input.take(HEAD_BYTES_MAX).read_to_end(&mut head.0)?;
         // Such as a workbook, or UTF-16 without its mark.
-        match head.lines().next() {
-            Some(line) if line.text.contains(&0) => Err(Stop::NotText(line.number)),
-            _ => Ok(()),
-        }?;
-        Ok(head)
+        let binary = head.lines().next().filter(|line| line.text.contains(&0)).map(|line| line.number);
+        binary.map_or(Ok(head), |line| Err(Stop::NotText(line)))
     }
 
-    /// A title such as `[Draft]` begins no array.
+    /// A title such as `[2026] report` begins no array of records.
     pub(super) fn format(&self) -> Format {
         match self.0.trim_ascii_start() {
-            [b'[', next, ..] if next.is_ascii_alphabetic() => Format::Csv,
-            [b'[', ..] => Format::Json,
+            [b'[', items @ ..]
+                if items.trim_ascii_start().first().is_none_or(|next| b"{[]".contains(next)) =>
+            {
+                Format::Json
+            }
             [b'{', ..] | [] => Format::Ndjson,
             _ => Format::Csv,
         }
@@ -59,9 +59,20 @@ impl Head {
         lines.filter(|line| !line.text.trim_ascii().is_empty()).take(HEAD_LINES_MAX)
     }
 
-    /// The first of the lines that name the most fields. `None` if the file is blank.
+    /// The first line that names two fields. A line that is one name alone is the header of a single column, unless it stands
+    /// directly above such a line. `None` if the file is blank.
     pub(super) fn header(&self, layout: &Layout) -> Option<HeadLine<'_>> {
-        self.lines().min_by_key(|line| std::cmp::Reverse(line.named_fields(layout)))
+        let lines: Vec<_> = self.lines().map(|line| (line, line.named_fields(layout))).collect();
+        let names_two = |at: usize| lines.get(at).is_some_and(|(_, named)| *named >= 2);
+        let is_header = |(at, (line, named)): &(usize, &(HeadLine<'_>, usize))| {
+            names_two(*at) || (*named == 1 && line.separator().is_none() && !names_two(at + 1))
+        };
+
+        let header = lines.iter().enumerate().find(is_header).map(|(_, header)| header);
+        header
+            .or_else(|| lines.iter().find(|(_, named)| *named == 1))
+            .or(lines.first())
+            .map(|(line, _)| *line)
     }
 
     /// The file from this line on.
@@ -82,10 +93,6 @@ impl HeadLine<'_> {
         let mut row = Row::default();
         // The cells before a faulty quote count too, so that such a header gets its own message.
         let _ = QuotedRows::new(self.separator(), self.text, 1, u64::MAX).read(&mut row, true);
-        let mut places: Vec<_> =
-            row.cells().filter_map(|cell| Some(field_of(layout, cell.text()?)?.0)).collect();
-        places.sort_unstable();
-        places.dedup();
-        places.len()
+        named_fields(&row, layout)
     }
 }

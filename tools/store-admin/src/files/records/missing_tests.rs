@@ -51,8 +51,8 @@ fn one_refusal_names_all_words_of_a_file_and_the_flag_then_says_which_are_missin
     let cells = ["a", "NULL", "NA", "\\N", "NULL", "-999"];
     assert_eq!(
         read("string?", &cells, DIALECTS[0], &[]).unwrap_err(),
-        "line 3 (and 3 more): a cell has NULL or NA or \\N; if that stands for a missing value, give --missing NULL --missing NA \
-         --missing '\\N'; if it is text, give --missing ''"
+        "line 3 (and 3 more): field `v` has NULL, and field `v` has NA, and field `v` has \\N; for each word that stands for a missing \
+         value, give --missing NULL --missing NA --missing '\\N'; if none does, give --missing ''"
     );
 
     let values = read("string?", &cells, DIALECTS[0], &["NULL", "-999"]).unwrap();

@@ -55,6 +55,9 @@ pub(crate) struct ReadOptions {
     /// This field's bytes are base64, although they look hexadecimal
     #[arg(long, value_name = "FIELD", conflicts_with = "all")]
     pub(crate) base64: Vec<String>,
+    /// Load a CSV row that looks like a second header as a record
+    #[arg(long, conflicts_with = "all")]
+    pub(crate) one_header: bool,
     /// Of different records with one key in the file, keep the last
     #[arg(long)]
     pub(crate) keep_last: bool,

@@ -107,8 +107,8 @@ fn a_file_as_people_save_it_reads_like_a_clean_one() {
         &json!(clean).to_string(),
         &format!("{:#}\n{:#}\n", clean[0], clean[1]),
         &format!("{}\r\n\u{feff}{}", json!([clean[0]]), json!([clean[1]])),
-        "Stock, on \"1 March\"\n# by Ann\nzip,size\n\n;;\nzip;size;ok;note\n007;1.5;true;\"a,\"\"b\"\";\"\n8;-2;false;\n",
-        "[Draft]\nzip , size, ok,  note\n007 , 1.5, true,  \"a,\"\"b\"\";\" \n8   , -2, false, \n",
+        "Stock, on \"1 March\"\n# by Ann\nZip,all\n\n;;\nzip;size;ok;note\n007;1.5;true;\"a,\"\"b\"\";\"\n8;-2;false;\n",
+        "[2026] draft\nzip , size, ok,  note\n007 , 1.5, true,  \"a,\"\"b\"\";\" \n8   , -2, false, \n",
         "zip,size,ok,note\n007,1.5,true,\"a,\"\"b\"\";\"\n\u{feff}\"Note\",ok,size,zip\n,false,-2,8\n",
     ];
     for file in files {
@@ -140,18 +140,19 @@ fn a_bad_file_is_refused_with_its_line_and_cause() {
     let endless = [b"id,name\n1,\"".as_slice(), &[b'x'; 100_000]].concat();
     let commas = [b"id,name\n1".as_slice(), &[b','; 70_000]].concat();
     let large = format!(r#"{{"id":1,"name":"{}"}}"#, "x".repeat(1_000));
-    let cases: [(&[u8], &str, &str); 22] = [
+    let cases: [(&[u8], &str, &str); 23] = [
         (b"id,name\r\n1,\"a\r\nb\"\r\n\r\n256,c\r\n", "line 5", "field `id`"),
         (b"Title\r\n\r\nid,name\r\n256,c\r\n", "line 4", "field `id`"),
         (b"id,name\n1,\"a\n2,b\n", "line 2", "never closed"),
         (b"id,name\n1,a,b\n", "line 2", "column 3 has no name"),
-        (b"id,name\n1\n", "line 2", "has 1 cells"),
+        (b"id,name\n1\n", "line 2", "ends after column 1"),
         (b"id,name\n,a\n", "line 2", "`id` is missing"),
         (b"1,a\n", "line 1", "CSV needs a header"),
         (b"// today\n{\"id\":1}", "line 1", "comments"),
         (b"id,ID\n", "line 1", "occurs twice"),
         (b"id,name\n1,M\xfcller\n", "line 2", "--encoding windows-1252"),
         (b"[\n{\"id\":1,\"name\":\"M\xfcller\"}]", "line 2", "--encoding windows-1252"),
+        (b"\xff\xfei\0d\0\n\0\0\xd8", "cannot be read", "no text in UTF-16LE"),
         (b"i\0d\0,\0", "line 1", "--encoding windows-1252"),
         (b"\x1f\x8b\x08\0", "line 1", "compressed"),
         (&endless, "line 2", "longer than"),
@@ -187,6 +188,12 @@ fn exported_text_is_no_formula_and_numbers_stay_numbers() {
         written(&layout("text:string number:i8"), Format::Csv, &records),
         "\u{feff}text,number\r\n'=1+1,-1\r\n' @a,-1\r\n'-x,-1\r\n''=,-1\r\nit's,-1\r\n"
     );
+}
+
+#[test]
+fn a_single_column_of_numbers_shows_its_decimal_mark() {
+    let (layout, records) = (layout("price:f64"), [json!({"price": 1.125}), json!({"price": 1.5e300})]);
+    assert_eq!(read(&layout, written(&layout, Format::Csv, &records).as_bytes()).unwrap(), records);
 }
 
 #[test]

@@ -6,6 +6,7 @@ use tabularaft::schema::__private::{FieldPath, FieldValue};
 use tabularaft::schema::{Layout, RecordError, RecordShape};
 
 use super::column_value::ColumnValue;
+use super::csv_cells::is_number;
 use super::csv_rows::{CsvRows, WrittenCell};
 use super::format::{BYTE_ORDER_MARK, Format};
 use crate::failure::{Failure, Outcome};
@@ -85,15 +86,12 @@ impl RecordWriter {
                 .iter()
                 .map(|column| format!("{}:", serde_json::json!(column.name())))
                 .collect(),
-            rows: CsvRows::new(
-                columns.iter().map(|column| column.name().to_owned()).collect(),
-                options.plain_text,
-            ),
             columns,
             spare_line: String::new(),
             held: None,
             has_begun: false,
             is_for_spreadsheets: !options.plain_text,
+            rows: CsvRows::new(options.plain_text),
         })
     }
 
@@ -118,7 +116,16 @@ impl RecordWriter {
             cells.push(cell.map_err(|error| error.within(column.name()))?);
         }
 
-        self.rows.append_row(cells, &mut line);
+        self.rows.append_row(cells, &self.layout, &mut line);
+        // No comma shows the decimal mark of a single column, so there 1.125 could mean 1125.
+        if let [only] = self.columns.as_slice()
+            && is_number(only.of())
+            && line
+                .split_once('.')
+                .is_some_and(|(_, decimals)| decimals.len() == 3 && !decimals.contains('e'))
+        {
+            line.push('0');
+        }
         Ok(line)
     }
 
@@ -170,7 +177,7 @@ impl RecordWriter {
         }
         let has_mark = self.is_for_spreadsheets && matches!(self.out, OutputFile::File { .. });
         let mut line = if has_mark { BYTE_ORDER_MARK } else { "" }.to_owned();
-        self.rows.append_header(&mut line);
+        self.rows.append_header(&self.columns, &mut line);
         self.out.write_line(&(line + "\r"))
     }
 }

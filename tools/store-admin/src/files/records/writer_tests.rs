@@ -60,7 +60,7 @@ fn expected_row(record: &Json, columns: &[(&str, &str)], is_plain: bool) -> Stri
         Some((is_risky && !is_number && !text.is_empty(), looks_missing, text))
     };
     let cells: Vec<_> = columns.iter().map(cell).collect();
-    let is_blank = cells.iter().flatten().all(|(_, looks_missing, text)| !looks_missing && text.is_empty());
+    let is_blank = cells.iter().flatten().all(|(.., text)| text.is_empty());
 
     let written = |(is_marked, looks_missing, text): (bool, bool, String)| {
         let text = if is_marked && !is_plain { format!("'{text}") } else { text };
