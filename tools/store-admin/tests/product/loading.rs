@@ -112,8 +112,7 @@ fn each_command_reads_utf_16_and_takes_the_encoding_that_its_refusal_names() {
     node.done("table create t --kind set --copy ram --field city:string --key city");
     node.done(&["put", "t", r#"{"city":"Zürich"}"#]);
     let file = dir.path().join("saved").display().to_string();
-    node.done("table create u --kind set --copy ram --field k:u64 --key k");
-    node.done(&["table", "transform", "u", "--add", r#"city:string="Zürich""#]);
+    node.done("table create u --kind set --copy ram --field k:u64 --field city:enum<Zürich,Bern> --key k");
     let definition = node.done("table info u --definition");
     node.done("table drop u --yes");
 

@@ -62,6 +62,8 @@ impl CellValues {
     pub(super) fn is_missing(&self, cell: Cell<'_>, field: &Named) -> bool {
         let is_named = |given: &String| match cell.is_quoted() {
             true => cell.content.is_empty() && given == QUOTED_EMPTY,
+            // `--missing ''` also says that no word is a missing value, and must not refuse the empty text of a required field.
+            false if given.is_empty() && !may_be_missing(field) => false,
             false => self.unquoted_word(cell, field) == Some(given),
         };
         let is_json = matches!(field.of.required(), LogicalType::Json | LogicalType::Tagged(_));

@@ -29,7 +29,7 @@ impl CheckedFile {
         let notes = read_records(input, &mut reader, &mut spool, &mut refusals);
         reader.skipped.refuse_unused(&mut refusals);
 
-        let batches = spool.finish(reader.options.keep_last, &mut refusals).map_err(Stop::Spool);
+        let batches = spool.finish(reader.options.keep_last, &mut refusals);
         match notes.and_then(|notes| Ok(Self { batches: batches?, unit: refusals.unit, notes })) {
             Ok(file) if refusals.is_empty() => Ok(file),
             read => {

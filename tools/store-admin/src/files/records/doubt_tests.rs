@@ -2,7 +2,7 @@
 
 use clap::Parser;
 use serde_json::{Value, json};
-use tabularaft::schema::TableKind;
+use tabularaft::schema::{FieldType, TableDef, TableKind};
 
 use super::tests::{layout, read_into};
 use super::*;
@@ -171,4 +171,16 @@ fn a_flag_for_bytes_must_name_a_field_of_bytes() {
         assert!(load("bytes", "k,v\n", flags).unwrap_err().contains("names no field of bytes"), "{flags}");
     }
     assert!(load("bytes", r#"{"k":"a","v":"AP8="}"#, "--hex v").is_err());
+}
+
+#[test]
+fn a_key_past_its_limit_stops_the_check_wherever_it_stands() {
+    let layout = layout("k:string");
+    let def = TableDef::builder("t").unwrap().field("k", FieldType::String).key("k").build().unwrap();
+    for later_rows in [0, 100_000] {
+        let file = format!("k\na\n{}\n{}", "x".repeat(300_000), "b\n".repeat(later_rows));
+        let reader = RecordReader::new(layout.clone(), 1 << 20, ReadOptions::default()).unwrap();
+        let why = CheckedFile::read(file.as_bytes(), reader, def.clone()).err().unwrap().messages();
+        assert!(why.len() == 1 && why[0].starts_with("line 3: the key has"), "{why:?}");
+    }
 }

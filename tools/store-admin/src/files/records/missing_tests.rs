@@ -76,6 +76,7 @@ fn a_word_that_is_meant_as_a_value_stays() {
         ("string?", "NULL ", DIALECTS[0], &["NULL"], "NULL "),
         ("string?", "Nan", DIALECTS[0], &[], "Nan"),
         ("string", "NA", DIALECTS[0], &[], "NA"),
+        ("string", "", DIALECTS[0], &[""], ""),
         ("enum<None,Some>?", "None", DIALECTS[0], &[], "None"),
     ] {
         assert_eq!(read(of, &[cell], dialect, words), Ok(vec![json!(wanted)]), "{cell}");

@@ -2,6 +2,8 @@
 //! a file does, and what is written is what was checked.
 
 use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, Write as _};
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::thread::JoinHandle;
 
 use bytes::Bytes;
 use tabularaft::internal::KEY_BYTES_MAX;
@@ -14,6 +16,8 @@ use crate::files::repeated_keys::RepeatedKeys;
 /// More goes to a temporary file.
 const MEMORY_BYTES_MAX: usize = 32 << 20;
 const BUFFER_BYTES: usize = 256 << 10;
+/// The groups of records that wait for the thread, which now and then sorts a million keys.
+const GROUPS_MAX: usize = 32;
 /// A batch is complete with this many records …
 const BATCH_RECORDS: usize = 1_000;
 /// … or when its encoded records reach this many bytes.
@@ -26,23 +30,92 @@ pub(super) struct FoundRecord {
     pub(super) with_missing: Option<Vec<u8>>,
 }
 
+/// Takes the records from the reader. A thread of its own stores them, since the writes cannot begin before the check has ended.
 pub(super) struct Spool {
-    def: TableDef,
-    /// For each record: its line and the lengths of its two forms, then those forms.
-    out: BufWriter<SpooledTempFile>,
-    keys: RepeatedKeys,
-    records: u64,
+    waiting: Vec<FoundRecord>,
+    waiting_bytes: usize,
+    /// Each group of records, with whether the file may still load.
+    sender: SyncSender<(Vec<FoundRecord>, bool)>,
+    /// `None` after it has reported its failure.
+    thread: Option<JoinHandle<Result<SpoolFile, Stop>>>,
     pub(super) is_quoted_empty_missing: bool,
 }
 
 impl Spool {
     pub(super) fn new(def: TableDef) -> Self {
-        let out = BufWriter::with_capacity(BUFFER_BYTES, tempfile::spooled_tempfile(MEMORY_BYTES_MAX));
-        Self { def, out, keys: RepeatedKeys::new(), records: 0, is_quoted_empty_missing: false }
+        let (sender, groups) = sync_channel::<(Vec<FoundRecord>, bool)>(GROUPS_MAX);
+        let thread = std::thread::spawn(move || {
+            let out = BufWriter::with_capacity(BUFFER_BYTES, tempfile::spooled_tempfile(MEMORY_BYTES_MAX));
+            let mut file = SpoolFile { def, out, keys: RepeatedKeys::new(), records: 0 };
+            for (group, may_load) in groups {
+                group.into_iter().try_for_each(|found| file.append(found, may_load))?;
+            }
+            Ok(file)
+        });
+        Self {
+            waiting: Vec::new(),
+            sender,
+            thread: Some(thread),
+            is_quoted_empty_missing: false,
+            waiting_bytes: 0,
+        }
     }
 
-    /// Of a file that is refused, only the keys are still of interest.
     pub(super) fn push(&mut self, found: FoundRecord, refusals: &Refusals) -> Result<(), Stop> {
+        self.waiting_bytes += found.record.len();
+        self.waiting.push(found);
+        if self.waiting.len() < BATCH_RECORDS && self.waiting_bytes < BATCH_BYTES {
+            return Ok(());
+        }
+
+        self.waiting_bytes = 0;
+        match self.sender.send((std::mem::take(&mut self.waiting), refusals.is_empty())) {
+            Ok(()) => Ok(()),
+            Err(_) => joined(self.thread.take()).map(drop),
+        }
+    }
+
+    /// Compares the keys, and turns to reading.
+    pub(super) fn finish(self, keeps_last: bool, refusals: &mut Refusals) -> Result<Batches, Stop> {
+        let Self { waiting, sender, thread, is_quoted_empty_missing, .. } = self;
+        // If the thread has ended, it says why.
+        let _ = sender.send((waiting, refusals.is_empty()));
+        drop(sender);
+        let SpoolFile { out, keys, records, .. } = joined(thread)?;
+
+        let repeats = keys.find().map_err(Stop::Spool)?;
+        if let Some(repeats) = repeats.as_ref().filter(|_| !keeps_last) {
+            repeats.refuse(refusals);
+        }
+
+        let mut file = out.into_inner().map_err(|error| Stop::Spool(error.into_error()))?;
+        file.rewind().map_err(Stop::Spool)?;
+        Ok(Batches {
+            input: BufReader::with_capacity(BUFFER_BYTES, file),
+            records,
+            records_read: 0,
+            has_repeated_keys: repeats.is_some(),
+            is_quoted_empty_missing,
+        })
+    }
+}
+
+fn joined(thread: Option<JoinHandle<Result<SpoolFile, Stop>>>) -> Result<SpoolFile, Stop> {
+    let ended = thread.and_then(|thread| thread.join().ok());
+    ended.unwrap_or_else(|| Err(Stop::Spool(io::Error::other("its thread has ended"))))
+}
+
+struct SpoolFile {
+    def: TableDef,
+    /// For each record: its line and the lengths of its two forms, then those forms.
+    out: BufWriter<SpooledTempFile>,
+    keys: RepeatedKeys,
+    records: u64,
+}
+
+impl SpoolFile {
+    /// Of a file that is refused, only the keys are still of interest.
+    fn append(&mut self, found: FoundRecord, may_load: bool) -> Result<(), Stop> {
         let FoundRecord { line, record, with_missing } = found;
         let key = self.def.key_of_record(&record).map_err(|error| Stop::At(line, error.to_string()))?;
         let key = key.as_bytes();
@@ -55,7 +128,7 @@ impl Spool {
         if self.def.kind != TableKind::Bag {
             self.keys.note(0, key, &record, line).map_err(Stop::Spool)?;
         }
-        if !refusals.is_empty() {
+        if !may_load {
             return Ok(());
         }
 
@@ -66,24 +139,6 @@ impl Spool {
             .iter()
             .try_for_each(|part| self.out.write_all(part))
             .map_err(Stop::Spool)
-    }
-
-    /// Compares the keys, and turns to reading.
-    pub(super) fn finish(self, keeps_last: bool, refusals: &mut Refusals) -> io::Result<Batches> {
-        let repeats = self.keys.find()?;
-        if let Some(repeats) = repeats.as_ref().filter(|_| !keeps_last) {
-            repeats.refuse(refusals);
-        }
-
-        let mut file = self.out.into_inner().map_err(io::IntoInnerError::into_error)?;
-        file.rewind()?;
-        Ok(Batches {
-            input: BufReader::with_capacity(BUFFER_BYTES, file),
-            records: self.records,
-            records_read: 0,
-            has_repeated_keys: repeats.is_some(),
-            is_quoted_empty_missing: self.is_quoted_empty_missing,
-        })
     }
 }
 
