@@ -65,10 +65,12 @@ pub fn read(input: impl Read, bytes_max: u64) -> io::Result<String> {
         ));
     }
 
-    let text = str::from_utf8(&bytes).map_err(|error| {
-        let lines = bytes.iter().take(error.valid_up_to()).filter(|byte| **byte == b'\n').count();
-        NotText(lines as u64 + 1)
-    })?;
+    // No such file has a NUL, and UTF-16 without its mark has many.
+    let valid = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+    let text = valid.split('\0').next().unwrap_or_default();
+    if text.len() < bytes.len() {
+        return Err(NotText(text.matches('\n').count() as u64 + 1).into());
+    }
     let lines = text.split("\r\n").flat_map(|lines| lines.split(['\r', '\n']));
     Ok(lines.map(|line| line.trim_start_matches('\u{feff}')).collect::<Vec<_>>().join("\n"))
 }
@@ -121,7 +123,9 @@ mod tests {
 
     #[test]
     fn other_bytes_are_refused_with_their_line_and_an_endless_file_is_not_read() {
-        for (bytes, line) in [(&b"\x1f\x8b\x08"[..], 1), (b"a\ncaf\xe9", 2), (b"\xef\xbb\xbf\n\n\xe9", 3)] {
+        for (bytes, line) in
+            [(&b"\x1f\x8b\x08"[..], 1), (b"a\0b\0", 1), (b"a\ncaf\xe9", 2), (b"\xef\xbb\xbf\n\n\xe9", 3)]
+        {
             assert_eq!(read(bytes, 9).unwrap_err().to_string(), NotText(line).to_string());
         }
         assert_eq!(read(io::repeat(b'x'), 4).unwrap_err().to_string(), "it has more than 4 bytes");

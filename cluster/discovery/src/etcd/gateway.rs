@@ -38,7 +38,13 @@ impl Gateway {
         let tls = config.ca_file.clone().map(|ca| TlsFiles { ca, identity });
         let servers = config.endpoints.iter().map(|url| {
             let url = ServerUrl::parse("etcd.endpoints", url)?;
-            Ok(Server { kind: "etcd", url, tls: tls.clone(), timeout_ms: config.timeout_ms })
+            Ok(Server {
+                kind: "etcd",
+                url,
+                tls: tls.clone(),
+                timeout_ms: config.timeout_ms,
+                last_answered: Mutex::default(),
+            })
         });
         Ok(Self {
             servers: servers.collect::<Result<_, _>>()?,

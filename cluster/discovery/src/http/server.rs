@@ -1,10 +1,12 @@
 //! A request with a deadline and a bounded answer. It follows no redirect and uses no proxy, so a token reaches no other host.
 
 use std::error::Error;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
+use parking_lot::Mutex;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use reqwest::redirect::Policy;
@@ -28,6 +30,8 @@ pub(crate) struct Server {
     /// `tls.is_some() == url.tls`
     pub(crate) tls: Option<TlsFiles>,
     pub(crate) timeout_ms: u64,
+    /// Is tried first, so that only one request waits for a silent address of the host.
+    pub(crate) last_answered: Mutex<Option<IpAddr>>,
 }
 
 pub(crate) struct Response {
@@ -66,9 +70,10 @@ impl Server {
         body: Option<&Value>,
     ) -> Result<Response, Failure> {
         // The files of TLS rotate, so each request has a client of its own. The host's addresses share the time to connect.
+        let resolver = RememberingResolver { first: *self.last_answered.lock() };
         let client = reqwest::Client::builder()
             .tls_backend_preconfigured(tls::config(self.tls.as_ref()).await?)
-            .dns_resolver(Arc::new(RememberingResolver))
+            .dns_resolver(Arc::new(resolver))
             .connect_timeout(Duration::from_millis(self.timeout_ms))
             .redirect(Policy::none())
             .no_proxy()
@@ -84,6 +89,7 @@ impl Server {
         }
 
         let response = request.header(ACCEPT, JSON).send().await?;
+        *self.last_answered.lock() = response.remote_addr().map(|address| address.ip());
         let status = response.status().as_u16();
         let bytes = Limited::new(reqwest::Body::from(response), MAX_BODY_BYTES).collect().await?.to_bytes();
         let body = Value::deserialize(&mut serde_json::Deserializer::from_slice(&bytes))
@@ -106,12 +112,16 @@ impl Response {
 }
 
 /// Knows the last addresses of a name while the name servers are silent.
-struct RememberingResolver;
+struct RememberingResolver {
+    first: Option<IpAddr>,
+}
 
 impl Resolve for RememberingResolver {
     fn resolve(&self, name: Name) -> Resolving {
+        let first = self.first;
         Box::pin(async move {
-            let addresses = crate::dial::resolve(&format!("{}:0", name.as_str())).await?;
+            let mut addresses = crate::dial::resolve(&format!("{}:0", name.as_str())).await?;
+            addresses.sort_by_key(|address| Some(address.ip()) != first);
             Ok(Box::new(addresses.into_iter()) as Addrs)
         })
     }

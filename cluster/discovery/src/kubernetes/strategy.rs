@@ -64,6 +64,7 @@ impl Kubernetes {
             url: ServerUrl::parse("kubernetes.api_server", &url)?,
             tls: Some(TlsFiles { ca: self.0.account_dir.join("ca.crt"), identity: None }),
             timeout_ms: self.0.timeout_ms,
+            last_answered: Default::default(),
         })
     }
 

@@ -121,9 +121,8 @@ pub use request::{Committed, Op, Request};
 pub(crate) use request::{Rewritten, conditional_deletions};
 pub(crate) use sequencer::Sequencer;
 pub(crate) use size::EFFECTS_BYTES_MAX;
+pub use size::KEY_BYTES_MAX;
 pub use submission::WAITING_BYTES_MAX;
 pub(crate) use submission::{Proposer, Submitted};
 pub use update::{Changed, Combine, Delta, Update, appendix};
 pub use work::Work;
-
-pub use size::KEY_BYTES_MAX;

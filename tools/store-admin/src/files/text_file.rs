@@ -42,7 +42,6 @@ impl TextInput {
         let (counter, saved_as) = (Arc::clone(&bytes_read), Arc::clone(&decoded_from));
         let counted = Inspected(saved, move |bytes: &[u8]| {
             counter.fetch_add(bytes.len() as u64, Ordering::Relaxed);
-
             let of_mark =
                 || Encoding::for_bom(bytes).filter(|(_, length)| *length == 2).map(|(utf_16, _)| utf_16);
             saved_as.get_or_init(|| of_mark().or(encoding));
