@@ -121,8 +121,9 @@ impl Column {
 
 /// Whether the row begins a file of its own. A dump quotes text that begins with the mark.
 pub(super) fn has_mark(row: &Row) -> bool {
-    row.content.starts_with(BYTE_ORDER_MARK.as_bytes())
-        && row.cells().next().is_some_and(|cell| !cell.is_quoted())
+    row.cells()
+        .next()
+        .is_some_and(|cell| !cell.is_quoted() && cell.content.starts_with(BYTE_ORDER_MARK.as_bytes()))
 }
 
 /// After a byte-order mark, the parser takes quotes for content.
