@@ -45,7 +45,8 @@ async fn a_command_gives_its_lines_or_its_last_error() {
     assert_eq!(run("echo noise >&2; echo $TABULARAFT_DISCOVERY_ADDRESS").await.unwrap(), ["127.0.0.1:7000"]);
     assert_eq!(run("true").await, Ok(vec![]));
     assert_fails(run("echo a:1; echo noise >&2; echo denied >&2; exit 3").await, "3: denied");
-    assert_fails(run("head -c 9000 /dev/zero").await, "HOST:PORT");
+    assert_fails(run("seq -s x 3000").await, "HOST:PORT");
+    assert_fails(run("head -c 9000 /dev/zero").await, "not UTF-8 text");
 }
 
 #[tokio::test]
