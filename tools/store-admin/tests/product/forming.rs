@@ -127,7 +127,11 @@ fn a_node_that_is_paused_or_has_left_joins_only_after_resume() {
 fn two_clusters_that_formed_apart_never_merge_and_both_say_so() {
     let mut nodes = on_loopback(2);
     let seeds = static_seeds(&nodes);
-    nodes.iter_mut().for_each(NodeProcess::start);
+    // One after the other: the status takes a cluster that was formed in the same millisecond for a recovered copy.
+    for node in &mut nodes {
+        node.start();
+        node.await_line("ready name=");
+    }
     let ids = |nodes: &[NodeProcess]| -> Vec<String> {
         nodes
             .chunks(1)
