@@ -6,6 +6,7 @@ use serde_json::Deserializer;
 use serde_json::value::RawValue;
 
 use super::refusals::Stop;
+use super::text_file::BYTE_ORDER_MARK;
 
 /// JSON is longer than the encoded record: escapes take six times the bytes, and field names are added.
 const TEXT_BYTES_PER_RECORD_BYTE: u64 = 8;
@@ -14,11 +15,15 @@ const TEXT_BYTES_FIXED: u64 = 1 << 16;
 /// No record of any table is larger, since no request is.
 pub(crate) const RECORD_BYTES_MAX: u32 = 18 * 1024 * 1024;
 const READ_BYTES_MIN: usize = 256 << 10;
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// The longest text that a record of this many bytes needs.
 pub(crate) fn text_bytes_max(record_bytes_max: u32) -> u64 {
     u64::from(record_bytes_max.min(RECORD_BYTES_MAX)) * TEXT_BYTES_PER_RECORD_BYTE + TEXT_BYTES_FIXED
+}
+
+/// The fault of a row or a value that is past [`text_bytes_max`].
+pub(crate) fn too_long(bytes_max: u64) -> String {
+    format!("longer than {bytes_max} bytes, which is more than any record needs")
 }
 
 /// The library counts lines from the start of the value; the caller knows the line of the file.
@@ -95,10 +100,7 @@ impl<R: Read> JsonValues<R> {
                     return Err(self.malformed(number, &error, unread));
                 }
                 _ if unread.len() as u64 > self.bytes_max => {
-                    let why = format!(
-                        "it is longer than {} bytes, which is more than any record needs",
-                        self.bytes_max
-                    );
+                    let why = format!("it is {}", too_long(self.bytes_max));
                     return Err(NoValue::Malformed(number, why, start_of(unread)));
                 }
                 _ if !self.has_ended => self.read_more().map_err(NoValue::Stop)?,
@@ -121,7 +123,9 @@ impl<R: Read> JsonValues<R> {
                 Some(b',') if self.is_in_array => {}
                 Some(b'[') if !self.is_in_array => self.is_in_array = true,
                 Some(b']') if self.is_in_array => self.is_in_array = false,
-                _ if unread.starts_with(BYTE_ORDER_MARK) => self.start += BYTE_ORDER_MARK.len() - 1,
+                _ if unread.starts_with(BYTE_ORDER_MARK.as_bytes()) => {
+                    self.start += BYTE_ORDER_MARK.len() - 1
+                }
                 _ => return,
             }
             self.start += 1;

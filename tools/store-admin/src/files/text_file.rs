@@ -11,6 +11,8 @@ use tabularaft::internal::text_file::{self, NotText};
 
 use crate::failure::{Context, Failure, Outcome};
 
+pub(crate) const BYTE_ORDER_MARK: &str = "\u{feff}";
+
 /// The limit of settings and definitions.
 const BYTES_MAX: u64 = 16 << 20;
 const BUFFER_BYTES: usize = 256 << 10;

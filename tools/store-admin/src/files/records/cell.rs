@@ -107,8 +107,3 @@ pub(super) fn shown(text: &str) -> String {
     let rest = if start.len() < text.len() { "…" } else { "" };
     format!("`{}{rest}`", crate::output::escaped(&start))
 }
-
-/// The fault of a row that is past its limit.
-pub(super) fn too_long(bytes_max: u64) -> String {
-    format!("longer than {bytes_max} bytes, which is more than any record needs")
-}

@@ -7,9 +7,9 @@ use tabularaft::schema::Layout;
 use super::cell::{Cell, CellForm, Row, shown};
 use super::column_names::field_of;
 use super::export_advice;
-use super::format::BYTE_ORDER_MARK;
 use super::record_reader::RecordReader;
 use crate::files::refusals::{Fault, Refusals, Stop};
+use crate::files::text_file::BYTE_ORDER_MARK;
 
 #[derive(Clone)]
 pub(super) struct Header {

@@ -13,12 +13,12 @@ use super::csv_doubts::CsvDoubts;
 use super::csv_header::{ColumnRole, Header, has_mark};
 use super::escaped_rows::EscapedRows;
 use super::export_advice;
-use super::format::BYTE_ORDER_MARK;
 use super::head::{Head, HeadLine};
 use super::quoted_rows::QuotedRows;
 use super::record_reader::RecordReader;
 use super::spool::{FoundRecord, Spool};
 use crate::files::refusals::{Fault, Refusals, Stop};
+use crate::files::text_file::BYTE_ORDER_MARK;
 
 /// Reads a whole file into the spool, and returns the notes for the user.
 pub(super) fn read(

@@ -10,8 +10,8 @@ use super::byte_forms::hex_digits;
 use super::column_names::field_of;
 use super::column_value::ColumnValue;
 use super::csv_cells::{TEXT_MARK, is_binary, is_number, needs_mark};
-use super::format::BYTE_ORDER_MARK;
 use super::missing_words::known_word;
+use crate::files::text_file::BYTE_ORDER_MARK;
 use crate::output;
 
 /// A cell before it gets its mark and its quotes.

@@ -2,7 +2,8 @@
 
 use std::io::{BufRead, Read as _};
 
-use super::cell::{CellForm, Row, RowSource, shown, too_long};
+use super::cell::{CellForm, Row, RowSource, shown};
+use crate::files::json_values::too_long;
 use crate::files::refusals::Stop;
 
 /// The last line of a table in the output of `pg_dump`.

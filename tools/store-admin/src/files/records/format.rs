@@ -6,8 +6,6 @@ use clap::ValueEnum;
 
 use crate::failure::{Failure, Outcome};
 
-pub(super) const BYTE_ORDER_MARK: &str = "\u{feff}";
-
 /// A program that opens a file by such a name would not read any of our formats.
 const FOREIGN_ENDINGS: [&str; 8] = ["tsv", "xls", "xlsx", "ods", "xml", "sql", "gz", "zip"];
 

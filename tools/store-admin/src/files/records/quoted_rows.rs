@@ -4,8 +4,9 @@ use std::io::BufRead;
 
 use csv_core::{ReadFieldResult, ReaderBuilder};
 
-use super::cell::{CellForm, Row, RowSource, shown, too_long};
+use super::cell::{CellForm, Row, RowSource, shown};
 use super::export_advice;
+use crate::files::json_values::too_long;
 use crate::files::refusals::Stop;
 
 /// The separator for a file with one column: a byte that UTF-8 does not have.

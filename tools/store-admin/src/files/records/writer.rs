@@ -8,9 +8,10 @@ use tabularaft::schema::{Layout, RecordError, RecordShape};
 use super::column_value::ColumnValue;
 use super::csv_cells::is_number;
 use super::csv_rows::{CsvRows, WrittenCell};
-use super::format::{BYTE_ORDER_MARK, Format};
+use super::format::Format;
 use crate::failure::{Failure, Outcome};
 use crate::files::output_file::OutputFile;
+use crate::files::text_file::BYTE_ORDER_MARK;
 
 pub(crate) struct RecordWriter {
     out: OutputFile,
